@@ -37,7 +37,8 @@ function ofBuild(name: Suite, options: Project['test'] = {}): Project {
       tags: [{ name: 'long', description: 'Runs only in the long tests.', skip: level !== 'long' }],
       // Node.js loads the build itself, as it does for users.
       server: { deps: { external: [/\/dist\/.*\.js$/] } },
-      experimental: { fsModuleCache: true, fsModuleCachePath: fromRoot('./.cache/test-modules') },
+      fsModuleCache: true,
+      fsModuleCachePath: fromRoot('./.cache/test-modules'),
       ...options,
     },
   }
@@ -46,12 +47,6 @@ function ofBuild(name: Suite, options: Project['test'] = {}): Project {
 function ofSources(name: Suite, options: Project['test'] = {}): Project {
   return { ...ofBuild(name, options), resolve: { alias }, plugins: [fastModules(fromRoot('./src/'))] }
 }
-
-/**
- * Tests run much code briefly, and V8 would spend a third of their processor time on optimising it. This makes it wait
- * about nine times as long. Later versions of Node.js refuse the flag.
- */
-const optimiseLater = process.versions.node.startsWith('20.') ? ['--interrupt-budget=600000'] : []
 
 /**
  * Simulations make many short-lived objects, so a larger young generation saves processor time. Left to itself, V8 sizes it by
@@ -63,14 +58,14 @@ const fixedYoungGeneration = ['--min-semi-space-size=64', '--max-semi-space-size
 const shared = {
   isolate: false,
   pool: sharedPool,
-  execArgv: [...fixedYoungGeneration, ...optimiseLater],
+  execArgv: fixedYoungGeneration,
 }
 
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowFirst },
     // Vitest keeps the lock file's hash here. Elsewhere it stays stale after an install, and every start wipes the cache.
-    experimental: { fsModuleCachePath: fromRoot('./.cache/test-modules') },
+    fsModuleCachePath: fromRoot('./.cache/test-modules'),
     projects: [
       ofSources('static', shared),
       ofSources('unit', shared),

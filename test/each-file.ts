@@ -3,16 +3,11 @@ import { afterAll, beforeEach, expect, vi } from 'vitest'
 import { forgetWarnings } from '../src/core/contracts/known-options.ts'
 import { testTimeoutMs } from './levels/level.ts'
 import { processorMs } from './levels/processor-time.ts'
-import { disableStorages } from './levels/shared-worker.ts'
+import './levels/shared-worker.ts'
 import { watchForHangs } from './levels/watchdog.ts'
 
 watchForHangs(expect.getState().testPath ?? 'A test file', testTimeoutMs)
 beforeEach(({ task }) => watchForHangs(task.fullName, testTimeoutMs))
-
-// A simulated process that crashes leaves its storages enabled, and each would slow all later tests of the file.
-beforeEach(({ task }) => {
-  if (task.file.projectName === 'simulation' && task.concurrent !== true) disableStorages()
-})
 
 const environment = { ...process.env }
 const processorMsBefore = processorMs()
@@ -27,5 +22,4 @@ afterAll(({}, file) => {
   for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name]
   Object.assign(process.env, environment)
   forgetWarnings()
-  disableStorages()
 })

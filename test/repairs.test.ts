@@ -4,7 +4,6 @@ import { Althing } from '../src/blocks/althing.ts'
 import { createGateway } from '../src/blocks/gateway/adapters/node-gateway.ts'
 import { contextOf } from '../src/blocks/queues/safe-bed.test-support.ts'
 import { operations } from '../src/blocks/resilience/resilience-operations.ts'
-import { createDeferred } from '../src/core/base/deferred.ts'
 import { type App, overriding, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
 import { open } from '../src/index.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
@@ -78,7 +77,7 @@ test('without a worker, the output has ended when terminate returns, or when the
     await runs.start(0, { id: 'a' })
     await runs.terminate('a')
     expect(await errorOf('a')).toBe('terminated')
-    const heard = createDeferred<unknown>()
+    const heard = Promise.withResolvers<unknown>()
     runs.onEnd('owner', async ({ id }) => heard.resolve(await errorOf(id)))
     await runs.start(0, { id: 'b', onEnd: 'owner' })
     await workflows.open('run').terminate('b')

@@ -1,7 +1,6 @@
-import fc from '../node_modules/fast-check/lib/fast-check.js'
+import { configureGlobal } from '../node_modules/fast-check/lib/fast-check.js'
 
 // Tests get this for `fast-check`: each run tries the same cases, so that what fails was caused by a change. FAST_CHECK_SEED tries others.
-fc.configureGlobal({ seed: Number(process.env['FAST_CHECK_SEED'] ?? 1) })
+configureGlobal({ seed: Number(process.env['FAST_CHECK_SEED'] ?? 1) })
 
 export * from '../node_modules/fast-check/lib/fast-check.js'
-export default fc

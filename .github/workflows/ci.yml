@@ -23,7 +23,7 @@ jobs:
           - browser installed recipes
     container:
       # The tests install their servers from Debian, as root.
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size 1g
     steps:
       - uses: actions/checkout@v4
@@ -34,6 +34,5 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory '*'
-      - run: npm install --global npm@11
       - run: apt-get update
       - run: .ci/run ${{ matrix.parts }}

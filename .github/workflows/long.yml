@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         parts:
-          - checks unit second-node fuzz
+          - checks unit fuzz
           - simulation seeds
           - processes
           - conformance recipes
@@ -26,7 +26,7 @@ jobs:
           - soak hosts-soak
     container:
       # The tests install their servers from Debian, as root.
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size 1g --privileged # for network namespaces
     steps:
       - uses: actions/checkout@v4
@@ -37,7 +37,6 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory '*'
-      - run: npm install --global npm@11
       - run: apt-get update
       - run: npm run servers -- --long
       - run: npm run test:long -- ${{ matrix.parts }}

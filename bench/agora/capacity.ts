@@ -30,7 +30,7 @@ export async function searchCapacity(
     return isMet
   }
   let low = 1
-  for (let high = steps + 1; high - low > 1; ) {
+  for (let high = steps + 1; high - low > 1;) {
     const middle = (low + high) >> 1
     // One full garbage collection would decide the p99 of a short trial.
     if (await passes({ rate: rateAt(middle), seconds: Math.ceil(seconds / 4), percentile: 98 })) low = middle

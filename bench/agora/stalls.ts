@@ -66,7 +66,7 @@ export function explain(
     }
     if (stall.ms - stall.queuedMs <= stallMs) return { ...stall, cause: 'waiting for a core' }
     let cause = 'many short tasks'
-    for (let node = nodes[0]; node !== undefined; ) {
+    for (let node = nodes[0]; node !== undefined;) {
       node = byId.get(node.children?.find((id) => (spentUs.get(id) ?? 0) > 500 * stall.ms) ?? -1)
       if (node === undefined || node.callFrame.url.startsWith('node:')) continue
       cause = `${node.callFrame.functionName} ${path.basename(node.callFrame.url)}`.trim() || cause

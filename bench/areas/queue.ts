@@ -67,10 +67,8 @@ export async function benchQueue(options: BenchOptions, print: (text: string) =>
   }
 }
 
-function unavailable({ kind, engine }: Subject): string | undefined {
-  const isTooOld =
-    engine === 'postgres' && kind !== 'althing' && Number.parseInt(process.versions.node, 10) < 22
-  return isTooOld ? 'it needs Node.js 22 or later' : engineTable[engine].unavailable()
+function unavailable({ engine }: Subject): string | undefined {
+  return engineTable[engine].unavailable()
 }
 
 /** Round 0 warms up. Every second round goes in reverse, so that a drift of the machine hits all alike. */

@@ -35,7 +35,6 @@ ${headlineNames.map(lineOf).join('\n')}
   --json   print one JSON object after each headline
 
 Without a name, --rounds and --seconds apply to the README's table. Writing it takes at least three rounds.
-Every headline runs on one pinned Node.js, which is installed into .cache. ALTHING_BENCH_NODE names another.
 
 Exit code: 0 if every goal is met, 1 if one is missed or a run fails, 2 for a wrong option.
 `

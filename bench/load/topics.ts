@@ -1,4 +1,3 @@
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { openNatsStream } from '../topics/nats-stream.ts'
 import { openOurTopic } from '../topics/our-topic.ts'
 import { openRedisStream } from '../topics/redis-stream.ts'
@@ -65,10 +64,10 @@ async function consumed(driver: TopicDriver, count: number): Promise<number> {
 
 async function endToEnd(driver: TopicDriver): Promise<Pick<TopicsReport, 'p50Ms' | 'p99Ms'>> {
   const histogram = new LatencyHistogram()
-  let arrived = createDeferred<number>()
+  let arrived = Promise.withResolvers<number>()
   const consuming = driver.consume(warmUpPings + pings, () => arrived.resolve(performance.now()))
   for (let ping = -warmUpPings; ping < pings; ping++) {
-    arrived = createDeferred()
+    arrived = Promise.withResolvers()
     const sentMs = performance.now()
     const [arrivedMs] = await Promise.all([arrived.promise, driver.publish(message)])
     if (ping >= 0) histogram.record(arrivedMs - sentMs)

@@ -16,13 +16,6 @@ const programOf = (service: string): string => `
 import { createServer } from 'node:http2'
 import * as restate from '@restatedev/restate-sdk'
 
-// The SDK uses this, and Node.js 20 lacks it.
-Promise.withResolvers ??= () => {
-  const parts = {}
-  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }))
-  return parts
-}
-
 createServer(restate.createEndpointHandler({ services: [${service}] })).listen(process.env.PORT, '127.0.0.1')`
 
 const configOf = (data: string, [node, ingress, admin]: readonly number[]): string => `

@@ -45,7 +45,7 @@ export class SpreadCounters {
     const startMs = performance.now()
     const calls: Promise<unknown>[] = []
     const failures: unknown[] = []
-    for (let elapsed = 0; elapsed < seconds; ) {
+    for (let elapsed = 0; elapsed < seconds;) {
       await sleep(50)
       elapsed = Math.min(seconds, (performance.now() - startMs) / 1_000)
       while (calls.length < rate * elapsed)

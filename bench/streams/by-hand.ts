@@ -28,7 +28,7 @@ export function openStreamByHand(url: string, name: string, { kind, spanMs }: St
     const positions = new Map(logic.sides.map((side) => [`${name}:${side}`, '0']))
     let commit = worker.multi()
     const emit: Emit = (result) => void commit.xadd(`${name}:results`, '*', 'd', JSON.stringify(result))
-    for (let taken = 0, committedMs = performance.now(); !isOver(taken); ) {
+    for (let taken = 0, committedMs = performance.now(); !isOver(taken);) {
       const read = await worker.xread(
         'COUNT',
         readCount,
@@ -60,7 +60,7 @@ export function openStreamByHand(url: string, name: string, { kind, spanMs }: St
     catchUp: (count) => work(catchUpCommitMs, (taken) => taken === count * logic.sides.length),
     follow: (signal) => work(0, () => signal.aborted),
     async results(handle, signal) {
-      for (let last = '0'; signal?.aborted !== true; ) {
+      for (let last = '0'; signal?.aborted !== true;) {
         const read = await reader.xread('COUNT', readCount, 'BLOCK', 100, 'STREAMS', `${name}:results`, last)
         if (read === null && signal === undefined) return
         for (const [id, [, text]] of (read?.[0]?.[1] ?? []) as unknown as Entry[]) {

@@ -1,11 +1,8 @@
 import { Admin, Consumer, Producer } from '@platformatic/kafka'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { readCount, type TopicDriver } from './topic-driver.ts'
 
 /** `@platformatic/kafka` by itself. It waits for all replicas as we do, but is not idempotent, so its requests overlap. */
 export async function openKafkaClient(url: string, topic: string): Promise<TopicDriver> {
-  // Its promises need this of Node.js 22.
-  if (!('withResolvers' in Promise)) Object.assign(Promise, { withResolvers: createDeferred })
   const options = { clientId: 'bench', bootstrapBrokers: [new URL(url).host], retries: 50, retryDelay: 100 }
   const admin = new Admin(options)
   await admin.createTopics({ topics: [topic], partitions: 1, replicas: 1 })

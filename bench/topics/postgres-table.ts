@@ -1,5 +1,4 @@
 import pg from 'pg'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { readCount, type TopicDriver } from './topic-driver.ts'
 
 /**
@@ -11,7 +10,7 @@ export async function openPostgresTable(url: string, name: string): Promise<Topi
   await pool.query(`create table ${name} (id bigserial primary key, at timestamptz not null default now(), data bytea not null);
 create table ${name}_offset as select 0::bigint as id`)
   const listener = await pool.connect()
-  let notified = createDeferred<void>()
+  let notified = Promise.withResolvers<void>()
   let isConsuming = false
   let offset = '0'
   listener.on('notification', () => notified.resolve())
@@ -27,8 +26,8 @@ create table ${name}_offset as select 0::bigint as id`)
     async consume(count, handle) {
       isConsuming = true
       const text = `select id, data from ${name} where id > $1 order by id limit ${readCount}`
-      for (let left = count; left > 0; ) {
-        notified = createDeferred()
+      for (let left = count; left > 0;) {
+        notified = Promise.withResolvers()
         const { rows } = await pool.query<{ id: string; data: Buffer }>({
           name: 'read',
           text,

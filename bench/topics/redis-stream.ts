@@ -17,7 +17,7 @@ export async function openRedisStream(url: string, name: string): Promise<TopicD
     },
     async consume(count, handle) {
       const from = ['GROUP', 'bench', 'one', 'COUNT', readCount, 'BLOCK', 0, 'STREAMS', name, '>']
-      for (let left = count; left > 0; ) {
+      for (let left = count; left > 0;) {
         const [[, entries]] = (await reader.callBuffer('XREADGROUP', from)) as [[Buffer, readonly Entry[]]]
         for (const [, [, message]] of entries) handle(message)
         await reader.xack(name, 'bench', ...entries.map(([id]) => id))

@@ -4,7 +4,6 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
-import { withCheapSpreads } from './cheap-spreads.mjs'
 import { asCommonJs, assertNoCycle, inlineFacades } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints } from '../entry-points.mjs'
@@ -103,7 +102,7 @@ const finalForm = {
     assertNoCycle(chunks)
     for (const chunk of chunks) {
       const origins = lineOrigins(chunk)
-      chunk.code = asCommonJs(withCheapSpreads(chunk.code), {
+      chunk.code = asCommonJs(chunk.code, {
         isProgram: isProgram(chunk),
         origins,
       })

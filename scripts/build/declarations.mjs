@@ -18,7 +18,7 @@ const privateMembers = /^(\s+)#private;$/gm
 const lateImports = /typeof import\("[^"]+"\)(?:\.\w+)?/g
 
 /** Beside each entry point, for CommonJS. Node.js can `require` an ES module, but TypeScript knows that only from 5.8 on, and never with `node16`. */
-const forRequire = `// @ts-ignore Node.js 20.19 and later can require an ES module.\nexport * from './index.js'\n`
+const forRequire = `// @ts-ignore Node.js can require an ES module.\nexport * from './index.js'\n`
 
 /** @returns {Map<string, string>} the text of each declaration that an entry point needs, by its path in `dist` */
 function reachable() {

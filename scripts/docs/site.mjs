@@ -3,7 +3,6 @@ import { install } from '../prepare.mjs'
 import { inTree, root } from '../tree.mjs'
 
 await install()
-// Node.js 20 cannot run TypeScript by itself.
 const { runnerImport } = await import('vite')
 const { module } = await runnerImport(inTree('site/main.ts'), { root })
 process.exitCode = await module.main(root, process.argv.slice(2))

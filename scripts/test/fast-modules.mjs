@@ -1,5 +1,4 @@
 // A Vite plugin that lets the sources run about as fast under vitest as they do in the bundle.
-import { withCheapSpreads } from '../build/cheap-spreads.mjs'
 
 // vitest turns each use of an import into a getter call on a dictionary, which V8 cannot inline. Once a module has run, its
 // exports become plain values. V8 then gives the object a fixed shape, because it is a prototype.
@@ -18,8 +17,7 @@ export function fastModules(folder) {
     enforce: 'post',
     transform(code, id) {
       if (!id.startsWith(folder) || !id.endsWith('.ts') || id.endsWith('.test.ts')) return undefined
-      const cheap = /\{\s*\.\.\./.test(code) ? withCheapSpreads(code) : code
-      return { code: /^export (let|var) /m.test(code) ? cheap : cheap + settlingExports, map: null }
+      return { code: /^export (let|var) /m.test(code) ? code : code + settlingExports, map: null }
     },
   }
 }

@@ -35,41 +35,6 @@ export const lanes = {
   long: [suites.map(({ name }) => name)],
 }
 
-/** For a second version of Node.js: the unit tests that use sockets, files, threads or Intl. The simulator is the same on each. */
-export const runtimeFilters = [
-  ...[
-    'blocks/compute',
-    'blocks/discovery/server',
-    'blocks/files/cli',
-    'blocks/files/server/http',
-    'blocks/gateway',
-    'blocks/sessions',
-    'blocks/telemetry',
-    'cli',
-    'core/base',
-    'core/contracts',
-    'core/metrics',
-    'core/store',
-    'engines/open',
-    'frameworks',
-    'interop',
-    'programs',
-    'server',
-    'world',
-  ].map((folder) => `src/${folder}/`),
-  'src/blocks/cron/',
-  'src/engines/local/',
-  'src/blocks/streams/state/',
-  'src/blocks/transactions/sql/',
-  'src/blocks/workflows/sql/',
-  'src/blocks/althing',
-  'test/block-conventions',
-  'test/compatibility/',
-  'test/documented-examples',
-  'test/readme',
-  'test/seams/',
-]
-
 /** The arguments for Node.js and the environment that run a suite. */
 export function commandOf({ name, projects = [name], workers, usesRegistry }) {
   const env = { ...process.env }

@@ -42,8 +42,9 @@ export class TestRun {
     return code === 0
   }
 
-  /** A suite of suites.mjs, or the files of it that `filters` name. */
-  async suite(suite, { name = suite.name, node = process.execPath, filters = [] } = {}) {
+  /** A suite of suites.mjs. */
+  async suite(suite) {
+    const { name } = suite
     const startedMs = Date.now()
     const file = path.join(this.#scratch, `${name}.json`)
     const { args, env } = commandOf(suite)
@@ -55,7 +56,7 @@ export class TestRun {
       NO_COLOR: '1',
     }
     const { code, output } = await during(name, () =>
-      capture(node, [...args, ...filters], { env: { ...env, ...settings } }),
+      capture(process.execPath, args, { env: { ...env, ...settings } }),
     )
     this.#report(name, { ...counted(file, code), output: output.replaceAll(noise, '') }, startedMs)
   }

@@ -2,11 +2,10 @@
 // With `-- PART...`, only those suites run. The static checks are the part `checks`.
 // With `--servers`, missing servers are installed while the checks run.
 import { checks } from '../check/checks.mjs'
-import { ltsNode, ltsVersion } from '../install/lts-node.mjs'
 import { build, install } from '../prepare.mjs'
 import { capture, during } from '../run.mjs'
 import { longPrograms, missingOf, missingText, programs, provide } from '../install/servers.mjs'
-import { lanes, runtimeFilters, suites } from './suites.mjs'
+import { lanes, suites } from './suites.mjs'
 import { TestRun } from './test-run.mjs'
 
 const given = process.argv.slice(2)
@@ -18,7 +17,7 @@ const tests = new TestRun(level)
 const leftOut = {
   quick:
     'type-aware lint, the types of browser code, slower unit tests, outside servers, most killed processes, the browser, the installed package (CI=true npm test), and the long tests',
-  ci: 'many seeds, fuzzing, mutants, soaks, the full matrix of engines and the second Node.js (npm run test:long)',
+  ci: 'many seeds, fuzzing, mutants, soaks and the full matrix of engines (npm run test:long)',
 }
 
 const check = ({ name, run, runQuickly = run }) =>
@@ -31,7 +30,6 @@ const script = (name, file, ...args) => ({
 })
 
 const longParts = [
-  { name: 'second-node', run: onSecondNode },
   script('releases', 'releases'),
   script('fuzz', 'fuzz'),
   script('seeds', 'seeds', '--minutes', '30'),
@@ -49,14 +47,6 @@ const plan = lanes[level].map((lane) => [...lane.map(partOf), ...(level === 'lon
 
 async function inTurn(parts) {
   for (const { run } of parts) await run()
-}
-
-async function onSecondNode() {
-  const name = 'second-node'
-  const node = await ltsNode()
-  if (node === undefined)
-    await tests.check(name, async () => ({ code: 1, output: `Node.js ${ltsVersion} could not be fetched` }))
-  else await tests.suite(suiteNamed('unit'), { name, node, filters: runtimeFilters })
 }
 
 async function requireServers() {

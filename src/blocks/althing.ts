@@ -356,6 +356,7 @@ const thisProgram = `${hostname()}, process ${process.pid}`
 export interface Althing extends Blocks {}
 
 /** The entry point to a store and all building blocks on it. Open one per process, and close it when done. */
+// eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- see above
 export class Althing {
   /** The key-value store, with string keys and JSON values. */
   readonly store: TypedStore

@@ -1,5 +1,4 @@
 import { assertKnownOptions } from '../core/contracts/known-options.ts'
-import { createDeferred, type Deferred } from '../core/base/deferred.ts'
 import type { Duration } from '../core/base/duration.ts'
 import { TransientSet } from '../core/base/transient.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
@@ -29,8 +28,7 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
   /** Responds with 503 under sustained overload. Default true. */
   readonly shedLoad?: boolean
   /**
-   * Whether work that outlives a request keeps its deadline and trace. Before Node.js 24, false makes
-   * promises cheaper between requests. Default true.
+   * Whether work that outlives a request keeps its deadline and trace. Default true.
    */
   readonly keepScope?: boolean
 }
@@ -63,7 +61,7 @@ export class RequestGuard<Native> {
   readonly #admission: RequestAdmission | undefined
   readonly #visits = new TransientSet<Visit<Native>>()
   #isDraining = false
-  #drained: Deferred<void> | undefined
+  #drained: PromiseWithResolvers<void> | undefined
 
   /** Throws `invalid-argument`. */
   constructor(options: MiddlewareOptions<Native>) {
@@ -115,7 +113,7 @@ export class RequestGuard<Native> {
     const withinMs = durationArgument('within', within)
     this.#isDraining = true
     if (this.#visits.size === 0) return
-    this.#drained ??= createDeferred()
+    this.#drained ??= Promise.withResolvers()
     await settledWithin(this.world, this.#drained.promise, withinMs)
   }
 

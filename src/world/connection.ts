@@ -211,7 +211,7 @@ export class NodeConnection implements Connection {
 /** Joins headers and frames into few buffers. Small frames are copied together, and large ones stay as they are. */
 export function joinFrames(frames: readonly Uint8Array[]): Uint8Array[] {
   const pieces: Uint8Array[] = []
-  for (let first = 0; first < frames.length; ) {
+  for (let first = 0; first < frames.length;) {
     // A piece holds the small frames from `first` to `end`, and the header of the large one at `end`, if any.
     let end = first
     let bytes = 0

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { maxFrameBytes } from '../core/contracts/world.ts'
 import { joinFrames } from './connection.ts'
@@ -16,12 +16,12 @@ function decode(stream: Buffer, cuts: readonly number[]): { frames: Buffer[]; pr
 }
 
 describe('frames', () => {
-  test('come out as they went in, wherever the stream is cut', () => {
+  test('come out as they went in, wherever the stream is cut', async () => {
     const frame = fc.oneof(
       fc.uint8Array({ maxLength: 60 }),
       fc.constantFrom(32_768, 32_769, 70_000).map((length) => new Uint8Array(length).fill(7)),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 12 }),
         fc.array(fc.nat(), { maxLength: 12 }),
@@ -60,8 +60,8 @@ describe('frames', () => {
     expect(decode(Buffer.concat([preface, header]), []).problem).toMatch(/16777217 bytes/)
   })
 
-  test('random bytes are refused at the first that differs from the preface', () => {
-    fc.assert(
+  test('random bytes are refused at the first that differs from the preface', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 100 }), (noise) => {
         const { frames, problem } = decode(Buffer.from(noise), [])
         fc.pre(noise[0] !== preface[0])
@@ -73,8 +73,8 @@ describe('frames', () => {
     )
   })
 
-  test('random bytes after the preface never crash the decoder', () => {
-    fc.assert(
+  test('random bytes after the preface never crash the decoder', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.array(fc.nat()), (noise, cuts) => {
         decode(Buffer.concat([preface, noise]), cuts)
       }),

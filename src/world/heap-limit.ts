@@ -17,9 +17,9 @@ export function heapFlags(
   return [`--max-old-space-size=${Math.floor(bytes / 1024 ** 2)}`]
 }
 
-/** Restarts this command in place with {@link heapFlags}, if the data may need them. It needs Node.js 22.15. */
+/** Restarts this command in place with {@link heapFlags}, if the data may need them. */
 export function raiseHeapLimitFor(folder: string): void {
-  const { execve } = process as { execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never }
+  const { execve } = process
   const flags = heapFlags()
   // The IPC channel of a process manager would be lost.
   if (execve === undefined || flags.length === 0 || process.connected || process.platform === 'win32') return

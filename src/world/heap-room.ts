@@ -1,6 +1,6 @@
 // V8 starts a full garbage collection when the heap and its buffers have grown by a share of the heap. A server
 // passes many buffers through a small heap. By default it would collect every 15 MiB, and spend half of its CPU time.
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
+import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const roomBytes = 64 * 1024 * 1024
@@ -16,7 +16,7 @@ export function leaveRoomForBuffers(): void {
   let liveBytes = 0
   let percent = 0
   new PerformanceObserver((list) => {
-    const collections = list.getEntries() as { detail?: NodeGCPerformanceDetail }[]
+    const collections = list.getEntries() as { detail?: { kind: number } }[]
     if (collections.some(({ detail }) => detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR))
       liveBytes = getHeapStatistics().used_heap_size
     if (liveBytes === 0) return

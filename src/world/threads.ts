@@ -1,4 +1,4 @@
-import type { MessagePort, Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import type { Channel, Thread, ThreadEntry, Threads } from '../core/contracts/world.ts'
 import type { TlsOptions } from './tls-options.ts'
 
@@ -45,7 +45,7 @@ export class MessageChannel implements Channel {
   #handler: ((message: unknown) => void) | undefined
   readonly #waiting: unknown[] = []
 
-  constructor(port: Pick<MessagePort, 'postMessage'>) {
+  constructor(port: { postMessage(message: unknown): void }) {
     this.post = (message) => port.postMessage(message)
   }
 

@@ -20,7 +20,7 @@ const entries = new Map(entryPoints.map(({ name, folder }) => [name, path.join(r
 const entry = entries.get('althing') as string
 const options = {
   module: ts.ModuleKind.ESNext,
-  target: ts.ScriptTarget.ES2023,
+  target: ts.ScriptTarget.ESNext,
   lib: ['lib.esnext.d.ts'],
   types: [],
   strict: true,

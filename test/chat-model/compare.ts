@@ -15,7 +15,7 @@ export async function checkProgram(
   seed: number,
   faults: 'one' | 'each',
 ): Promise<number> {
-  const program = programOf(seed)
+  const program = await programOf(seed)
   const alone = await runProgram(providers, program, 'alone')
   const check = async (fault?: Fault): Promise<Observed> => {
     try {

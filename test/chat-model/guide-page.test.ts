@@ -15,7 +15,6 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { browserOf } from '../../docs/examples/ai-chat/browser.ts'
 import { useConversation } from '../../docs/examples/ai-chat/page-after.ts'
 import { open } from '../../src/blocks/althing.ts'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { ChatPage, type Route } from '../../src/frameworks/ai/chat-page.test-support.ts'
 import { openChat } from '../../src/frameworks/ai/index.ts'
 import {
@@ -33,7 +32,7 @@ const patient = { timeout: 20_000 }
 async function site() {
   const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(() => althing.close())
-  const [gate, requests, saved] = [createDeferred<void>(), [] as string[], [] as UIMessage[]]
+  const [gate, requests, saved] = [Promise.withResolvers<void>(), [] as string[], [] as UIMessage[]]
   const model = modelOf(async function* (request) {
     const asked = /"text":"(\w+)"/.exec(
       JSON.stringify(request.prompt.findLast(({ role }) => role === 'user')),
@@ -103,7 +102,7 @@ test('a failed turn, a refused POST and a lost POST each keep their error', asyn
 
 test('a Stop that overtakes its POST saves the question, and holds up no later request', async () => {
   const { chat, stop, network, model, saved, gate, shown } = await site()
-  const upload = createDeferred<void>()
+  const upload = Promise.withResolvers<void>()
   network.before = async ({ method }) => (method === 'POST' ? await upload.promise : undefined)
   const sent = chat.sendMessage({ text: 'Hi' })
   await expect.poll(() => chat.status).toBe('submitted')
@@ -143,7 +142,7 @@ test('a Stop without a message reaches a POST that is uploading, and no later on
 
 test("after Stop between a tool's result and the next word, the page sends nothing", async () => {
   const { route, stop, requests, model } = await site()
-  const [answer, silence] = [model.doStream, createDeferred<void>()]
+  const [answer, silence] = [model.doStream, Promise.withResolvers<void>()]
   model.doStream = (request) =>
     heardIn(request).length === 0 ? answer(request) : (silence.resolve(), new Promise(() => {}))
   const page = new ChatPage(route, { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls })

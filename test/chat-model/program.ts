@@ -1,5 +1,5 @@
 // A chat, generated from a seed: the features of its server, what its user does, and what the model answers.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 export const toolNames = [
   'look',
@@ -63,8 +63,8 @@ const programs = fc.record({
 
 export type Program = typeof programs extends fc.Arbitrary<infer Value> ? Value : never
 
-export function programOf(seed: number): Program {
-  return fc.sample(programs, { seed, numRuns: 1, unbiased: true })[0] as Program
+export async function programOf(seed: number): Promise<Program> {
+  return (await fc.sample(programs, { seed, numRuns: 1, plugins: [fc.unbiased()] }))[0] as Program
 }
 
 export const modelFaults = ['overloaded', 'cut-off', 'reset', 'error-event'] as const

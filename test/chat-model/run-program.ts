@@ -1,7 +1,7 @@
 // Runs a generated chat from its page, and notes all that can be observed.
 import { OpenTelemetry } from '@ai-sdk/otel'
 import { context, trace } from '@opentelemetry/api'
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import { createUIMessageStreamResponse, isToolUIPart, type UIMessage } from 'ai'
 import { Althing } from '../../src/blocks/althing.ts'
 import { openLocalStore } from '../../src/blocks/open-stores.ts'
@@ -55,7 +55,7 @@ export async function runProgram(
   const observe = (): void => void (++seen.points === fault?.at && server.fail?.(fault.kind))
   const { url, remove } = providers.add({ program, fault, prompts: seen.prompts, observe })
   const exporter = new InMemorySpanExporter()
-  const tracer = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).getTracer(
+  const tracer = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }).getTracer(
     'chat',
   )
   let saved: UIMessage[] = []

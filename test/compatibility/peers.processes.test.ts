@@ -8,7 +8,6 @@ import type { MapReduceJob } from 'althing/compute'
 import { openClusterNode } from 'althing/engines'
 import { clientSecretOf, createNodeWorld, NodeLogger, type TlsOptions } from 'althing/world'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { cachedRelease } from '../processes/support/previous-release.ts'
@@ -125,7 +124,7 @@ describe.skipIf('missing' in release)('beside the previous release', { tags: 'lo
   test('tells cross releases, a slow method survives a rebalance, and a new method waits for the deploy', async () => {
     const [before, after] = await openBoth('no security')
     type Self = Actor<{ count: number }>
-    const gate = createDeferred<void>()
+    const gate = Promise.withResolvers<void>()
     let starts = 0
     const methods = {
       get: (self: Self) => self.state.count,

@@ -1,5 +1,5 @@
 import * as engines from 'althing/engines'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { KeyRange, Store } from '../../src/core/contracts/store.ts'
@@ -83,7 +83,7 @@ for (const { name, missing, commands, start, open } of setUps)
       await watching(watcher, { key: 'keeps the subscription open' })
       const stem = fc.constantFrom('', '/a/b/', '/'.repeat(9), 'k'.repeat(255), '\xff'.repeat(300))
       const tail = fc.string({ unit: fc.constantFrom('/', '0', '\0', '\xff'), minLength: 1, maxLength: 3 })
-      for (const [prefix, ...tails] of fc.sample(fc.tuple(stem, tail, tail, tail), {
+      for (const [prefix, ...tails] of await fc.sample(fc.tuple(stem, tail, tail, tail), {
         numRuns: 20,
         seed: 1,
       })) {

@@ -3,7 +3,6 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../src/blocks/althing.ts'
 import { charge, prepare, withdraw } from '../../docs/examples/fencing-postgres.ts'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { isAlthingError } from '../../src/core/contracts/errors.ts'
 import type { FenceStamp } from '../../src/core/block/fencing.ts'
 import { admit, type FenceState, initialFenceState } from '../../src/blocks/locks/guards/fence-state.ts'
@@ -70,8 +69,8 @@ describe.skipIf(postgresUnavailable() !== undefined)('a guarded row of PostgreSQ
     await using althing = await open('memory:')
     await pool.query('TRUNCATE althing_fences') // its tokens are those of another store
     const before = await balance()
-    const frozen = createDeferred<number>()
-    const hasBegun = createDeferred<void>()
+    const frozen = Promise.withResolvers<number>()
+    const hasBegun = Promise.withResolvers<void>()
     const former = charge(althing, pool, () => {
       hasBegun.resolve()
       return frozen.promise

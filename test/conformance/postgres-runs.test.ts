@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Althing, open, reject } from 'althing'
 import type { WorkflowContext, WorkflowOptions } from 'althing/workflows'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { postgresUnavailable, urlAt } from '../engines/servers/postgres-server.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { numberOf, server, session, useServer } from './shared-postgres.test-support.ts'
@@ -114,7 +113,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('runs in tables', () => {
     const [althing, other, gate, ran] = [
       await connect('held'),
       await connect('held'),
-      createDeferred<void>(),
+      Promise.withResolvers<void>(),
       [] as string[],
     ]
     const body: Body = async (workflow) => {
@@ -137,7 +136,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('runs in tables', () => {
   })
 
   test('terminating a held run stops its step', async () => {
-    const [althing, stopped] = [await connect('stopped'), createDeferred<void>()]
+    const [althing, stopped] = [await connect('stopped'), Promise.withResolvers<void>()]
     const flow = await holding(althing, 'stopped', (workflow) =>
       workflow.step(
         'wait',
@@ -175,7 +174,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('runs in tables', () => {
     const [closing, draining, gate] = [
       await connect('handed'),
       await connect('handed'),
-      createDeferred<void>(),
+      Promise.withResolvers<void>(),
     ]
     const attempts: string[] = []
     const bodyOf =

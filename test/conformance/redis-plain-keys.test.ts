@@ -1,5 +1,4 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import type { PlainKeys, PlainNotices, PlainStep } from '../../src/core/contracts/plain-keys.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
@@ -68,7 +67,7 @@ describe.skipIf(redisUnavailable() !== undefined)('plain keys on Redis', () => {
     const { server, keys } = await started()
     const random = new SeededRandom(1)
     const [heard, sent]: [PlainNotices[], PlainNotices[]] = [[], []]
-    const listening = createDeferred<void>()
+    const listening = Promise.withResolvers<void>()
     onTestFinished(
       keys.listen({
         listening: () => listening.resolve(),

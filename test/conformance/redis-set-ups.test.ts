@@ -2,7 +2,6 @@ import { toldInfoOf } from '../../src/engines/redis/scripts/server-info.ts'
 import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import type { PlainKeys } from '../../src/core/contracts/plain-keys.ts'
 import { writeScript } from '../../src/engines/redis/scripts/plain.ts'
 import { placeOf } from '../../src/engines/redis/place.ts'
@@ -167,7 +166,7 @@ describe.skipIf(redisUnavailable() !== undefined)('Redis by its URL alone', () =
     )
     await ours.set('home', 'old', { tags: ['site'] })
     expect(await theirs.get('home')).toBe('old')
-    const loading = createDeferred<string>()
+    const loading = Promise.withResolvers<string>()
     const loaded = theirs.getOrLoad('about', () => loading.promise, { tags: ['site'] })
     await waitFor(() => expect(theirs.statistics.loads).toBe(1))
     expect(await server.command('del', '{althing}:t/pages/site', '{althing}:l/pages')).toBe(2)

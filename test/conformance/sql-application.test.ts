@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { postgres, type WorkflowContext, type SqlTransaction } from '../../src/blocks/transactions/index.ts'
 import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { openDumpSource } from '../../src/engines/postgres/dump-source.ts'
 import { open } from '../../src/index.ts'
 import { readText } from '../architecture/source-tree.ts'
@@ -329,7 +328,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
 
   test('reaches a workflow during a step', async () => {
     const { transactions, commit } = await scene()
-    const [begun, received] = [createDeferred<void>(), createDeferred<unknown>()]
+    const [begun, received] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()]
     const slow = () => {
       begun.resolve()
       return received.promise
@@ -345,7 +344,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
 
   test('comes before a timeout that passes while no worker runs', { tags: 'long' }, async () => {
     const { althing, transactions, commit } = await scene()
-    const closed = createDeferred<Promise<void>[]>()
+    const closed = Promise.withResolvers<Promise<void>[]>()
     const body = (workflow: WorkflowContext) => {
       const wait = workflow.waitFor('paid', { timeout: '5s' })
       closed.resolve([order.close()])

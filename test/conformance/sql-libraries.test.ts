@@ -110,7 +110,7 @@ describe.skipIf(isAbsent || bouncerUnavailable() !== undefined)(
 const nesting: Record<string, (db: pg.PoolClient, work: () => Promise<unknown>) => Promise<unknown>> = {
   Drizzle: (db, work) => drizzle(db).transaction(work),
   Kysely(db, work) {
-    const pool = { connect: async () => db, end: async () => {} }
+    const pool = { connect: async () => db, end: async () => {}, options: {} }
     return new Kysely({ dialect: new PostgresDialect({ pool }) })
       .transaction()
       .setIsolationLevel('read committed')

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { HttpInstrumentation } from '@opentelemetry/instrumentation-http'
 import { PgInstrumentation } from '@opentelemetry/instrumentation-pg'
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import { annotate, open } from 'althing'
 import { serveConsole } from 'althing/console'
 import { createMiddleware } from 'althing/express'
@@ -23,7 +23,7 @@ test.skipIf(postgresUnavailable())(
     const exporter = new InMemorySpanExporter()
     api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
     api.trace.setGlobalTracerProvider(
-      new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+      new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }),
     )
     const instrumentations = [
       new PgInstrumentation(),

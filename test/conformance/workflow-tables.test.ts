@@ -155,7 +155,7 @@ describe.skipIf(isAbsent)('on tables', () => {
   test('an update gets its reply or refusal, and a repeat the first reply', async () => {
     const { worker, caller } = await scene()
     const own = worker.workflows.open('cart', async (workflow) => {
-      for (let sum = 0; ; ) {
+      for (let sum = 0; ;) {
         const update = await workflow.waitForUpdate<number>('add')
         await (update.value < 0 ? update.reject(new Error('negative')) : update.reply((sum += update.value)))
       }

@@ -1,7 +1,6 @@
 import { type Althing, open } from 'althing'
 import { fetchConsole } from 'althing/console'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 
 const webhook = 'https://chat.test/hook/short'
 const signing = 'the secret that signs alerts'
@@ -10,7 +9,7 @@ let token: string
 
 beforeAll(async () => {
   althing = await open('memory:')
-  const asked = createDeferred<string>()
+  const asked = Promise.withResolvers<string>()
   const refund = althing.workflows.open('refund', async (workflow) => {
     const approval = await workflow.createToken('approval')
     const link = `https://shop.test/approve/${approval.token}`

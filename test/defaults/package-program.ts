@@ -5,7 +5,7 @@ import ts from 'typescript-5'
 export function packageProgram(files: readonly string[]): ts.Program {
   const options = {
     module: ts.ModuleKind.ESNext,
-    target: ts.ScriptTarget.ES2023,
+    target: ts.ScriptTarget.ESNext,
     lib: ['lib.esnext.d.ts'],
     types: [],
     strict: true,

@@ -89,7 +89,7 @@ export async function expectFullWritesToBeRefused(
   server.resume()
   const ended = await Promise.all(outcomes)
   const there = new Set<string>()
-  for (let key = prefix; ; ) {
+  for (let key = prefix; ;) {
     const { kvs, more } = await store.range({ key, end: `${prefix}~` }, { timeoutMs: 20_000 * slack })
     for (const kv of kvs) there.add(kv.key)
     if (!more) break
@@ -105,7 +105,7 @@ export async function expectFullWritesToBeRefused(
 
 /** Until no more has come for a while than it takes to look for something new. */
 async function quiet(proxy: TcpProxy): Promise<void> {
-  for (let last = Number.NEGATIVE_INFINITY; proxy.bytesToClients - last > 64 * 1024; ) {
+  for (let last = Number.NEGATIVE_INFINITY; proxy.bytesToClients - last > 64 * 1024;) {
     last = proxy.bytesToClients
     await new Promise((resolve) => setTimeout(resolve, 700))
   }

@@ -4,7 +4,7 @@
  */
 export function edited(file: Buffer, edits: Buffer): Buffer {
   let bytes: Buffer = Buffer.from(file)
-  for (let at = 0; at + 6 <= edits.length && bytes.length > 0; ) {
+  for (let at = 0; at + 6 <= edits.length && bytes.length > 0;) {
     const offset = edits.readUInt32LE(at) % bytes.length
     const kind = (edits[at + 4] as number) % 6
     const count = 1 + (edits[at + 5] as number)

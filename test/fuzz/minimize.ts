@@ -30,7 +30,7 @@ class Search {
       size >= 1;
       size = size === 1 ? 0 : Math.ceil(size / 2)
     ) {
-      for (let at = 0; at < this.smallest.length; ) {
+      for (let at = 0; at < this.smallest.length;) {
         const without = [this.smallest.subarray(0, at), this.smallest.subarray(at + size)]
         if (!(await this.#try(Buffer.concat(without)))) at += size
       }

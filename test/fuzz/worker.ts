@@ -47,7 +47,7 @@ process.on('message', (order: WorkerOrder) => {
     .catch((error: unknown) =>
       tell({ kind: 'error', message: error instanceof Error ? error.message : String(error) }),
     )
-    .finally(() => process.disconnect())
+    .finally(() => process.disconnect?.())
 })
 // Nothing that a target leaves behind may go unseen.
 process.on('unhandledRejection', (error) => {

@@ -101,7 +101,9 @@ for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of case
       return child
     }
 
-    test.sequential('keeps it by the thread that renews it while its event loop is blocked, though the leader dies', async () => {
+    test('keeps it by the thread that renews it while its event loop is blocked, though the leader dies', {
+      concurrent: false,
+    }, async () => {
       const child = hold('blocked', ttlMs)
       await child.event({ event: 'held' })
       child.say(`block ${blockedMs * slack}`)
@@ -120,7 +122,7 @@ for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of case
       await child.event({ event: 'written' })
     })
 
-    test.sequential('loses it to the next when it dies', async () => {
+    test('loses it to the next when it dies', { concurrent: false }, async () => {
       const child = hold('dead', 2_000)
       const { token } = await child.event({ event: 'held' })
       await child.kill()

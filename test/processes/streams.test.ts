@@ -39,7 +39,7 @@ test('a stream job gives the results of a batch computation, while its processes
     await Promise.all(workers.map((worker) => worker.event({ hasJoined: true })))
     let before: number | undefined
     await eventually('all workers are at work', async () => {
-      for (const last = batches + 5; batches < last; )
+      for (const last = batches + 5; batches < last;)
         await publishClicks(topics, world.random, `e${++batches}`, 50 * batches)
       const all = await instances()
       const has = ({ pid }: Child) => all.some(({ owner }) => owner?.includes(String(pid)))

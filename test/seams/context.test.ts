@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { detached } from '../../src/core/base/async-context.ts'
 import {
@@ -54,7 +54,7 @@ test.each(Object.entries(callbacks))("%s never runs in another caller's context"
   const listener = (): void => {}
   subscribe(operationsChannel, listener)
   onTestFinished(() => void unsubscribe(operationsChannel, listener))
-  const property = fc.asyncProperty(arrivals, async (turns) => {
+  const property = fc.property(arrivals, async (turns) => {
     const althing = await as('opener', () => openWith(() => ({})))
     const seen: [string, ReturnType<typeof whoseContext>][] = []
     const trigger = await as('starter', () =>

@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 
 const text = '2020-01-02T03:04:05.678Z'
@@ -93,7 +92,7 @@ test.each(Object.entries(ways))('%s keeps dates and buffers', (_, way) =>
   simulate(async ({ store, world }) => {
     bytes = [Buffer.from('é'), Buffer.alloc(0)]
     onTestFinished(() => void (bytes = []))
-    const got = createDeferred<unknown>()
+    const got = Promise.withResolvers<unknown>()
     await way(new Althing(store, world), got.resolve)
     expect(await got.promise).toEqual(row())
   }),

@@ -2,7 +2,7 @@
 import { type Althing, jsonCodec, open, textCodec } from 'althing'
 import { BloomFilter } from 'althing/cache'
 import { createKeyHash, HashRing, Rendezvous } from 'althing/traffic'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ActorService } from '../../src/blocks/actors/actor-service.ts'
 import { keyOfArguments } from '../../src/blocks/cache/key-of-arguments.ts'
@@ -130,7 +130,7 @@ describe('values', () => {
     const carry = await start()
     const keepsTypes = name !== 'RabbitMQ'
     await fc.assert(
-      fc.asyncProperty(pairs(keepsTypes), async ([sent, arrives]) => {
+      fc.property(pairs(keepsTypes), async ([sent, arrives]) => {
         expect(await carry({ field: sent })).toEqual({ field: arrives })
       }),
       { seed: 7, numRuns: 20, examples: edges.map((edge) => [edge]) },
@@ -204,7 +204,7 @@ describe('keys', () => {
 
   test.each(Object.entries(writers))('%s writes the key that the store reads', (_, write) =>
     fc.assert(
-      fc.asyncProperty(fc.string({ unit: 'grapheme' }), async (name) => {
+      fc.property(fc.string({ unit: 'grapheme' }), async (name) => {
         const prefix = `${fresh()}/`
         await write(prefix + name)
         expect((await althing.store.list(prefix)).items).toMatchObject([{ key: prefix + name, value: 1 }])
@@ -237,7 +237,7 @@ describe('keys', () => {
     const [hash, chord] = [await createKeyHash(), await createChordHash()]
     const rings = [new HashRing(hash), new Rendezvous(hash)]
     for (const ring of rings) for (const member of 'abc') ring.add(member)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.nat(), fc.bigInt()), (given) => {
         const [id, text] = [given as never, String(given)]
         for (const ring of rings) expect(ring.owner(id)).toBe(ring.owner(text))

@@ -1,9 +1,8 @@
 // Generated values go through every block and every hand-over. Each comes back equal, or is refused with its path.
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
-import { createDeferred } from '../../src/core/base/deferred.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import type { Ending, Workflow, WorkflowContext } from '../../src/index.ts'
 import { effort } from '../levels/level.ts'
@@ -286,7 +285,7 @@ const shown = (value: unknown): string => inspect(value, { depth: null })
 function check(way: Way, kinds: readonly fc.Arbitrary<unknown>[]): Promise<void> {
   return simulate(async ({ store, world }) => {
     const client = () => new Althing(store, world)
-    let [value, arrived, count] = [undefined as unknown, createDeferred<unknown>(), 0]
+    let [value, arrived, count] = [undefined as unknown, Promise.withResolvers<unknown>(), 0]
     const trip = await way({
       near: client(),
       far: client(),
@@ -294,13 +293,13 @@ function check(way: Way, kinds: readonly fc.Arbitrary<unknown>[]): Promise<void>
       got: (received) => arrived.resolve(received),
     })
     const send = async (next: unknown): Promise<unknown> => {
-      ;[value, arrived] = [next, createDeferred()]
+      ;[value, arrived] = [next, Promise.withResolvers()]
       const returned = await trip(next, `id-${count++}`)
       return returned === undefined ? await arrived.promise : returned
     }
-    const trees = fc.sample(treeOf(kinds), effort(12, 300))
+    const trees = await fc.sample(treeOf(kinds), { numRuns: effort(12, 300) })
     // One large value brings many shapes for the price of one trip.
-    for (const tree of [...trees, fc.sample(treeOf(kinds), 40)])
+    for (const tree of [...trees, await fc.sample(treeOf(kinds), { numRuns: 40 })])
       expect(shown(await send(tree))).toBe(shown(tree))
     for (const misfit of misfits)
       await expect(send({ good: new Set([1n]), bad: [0, misfit] })).rejects.toThrow('.bad[1]')

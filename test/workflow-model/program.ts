@@ -23,9 +23,7 @@ export interface ChildNode {
 }
 
 export type Leaf =
-  | StepNode
-  | ChildNode
-  | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly ms: number }
+  StepNode | ChildNode | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly ms: number }
 
 export type Node =
   | Leaf

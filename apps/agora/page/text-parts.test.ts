@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { hashtagsIn } from '../src/app/relays/hashtags.ts'
 import { deliveriesOf } from '../src/app/agents/notifications.ts'
@@ -25,8 +25,8 @@ const pieces = [
 ]
 const texts = fc.array(fc.constantFrom(...pieces), { maxLength: 10 }).map((some) => some.join(''))
 
-test('the page links the tags and mentions that the workers find, and loses no text', () => {
-  fc.assert(
+test('the page links the tags and mentions that the workers find, and loses no text', async () => {
+  await fc.assert(
     fc.property(texts, (text) => {
       const parts = textParts(text)
       expect(parts.map((part) => part.text).join('')).toBe(text)

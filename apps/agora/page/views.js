@@ -76,7 +76,7 @@ export async function searchView({ guest, signal }, query) {
 export async function threadView({ guest, signal }, id) {
   const post = await readPost(guest, id, signal)
   const thread = [post]
-  for (let above = post.replyTo; above !== undefined && thread.length < threadMax; ) {
+  for (let above = post.replyTo; above !== undefined && thread.length < threadMax;) {
     // Old posts are forgotten.
     const parent = await readPost(guest, above, signal).catch(() => undefined)
     if (parent !== undefined) thread.unshift(parent)

@@ -58,7 +58,7 @@ export async function startBareLoad(options: BareLoadOptions): Promise<void> {
   let sent = 0
   setInterval(() => {
     const frame: object[] = []
-    for (const due = ((performance.now() - begunMs) * rate) / 1_000; sent < due; )
+    for (const due = ((performance.now() - begunMs) * rate) / 1_000; sent < due;)
       frame.push(script.next(++sent))
     if (frame.length > 0) send(JSON.stringify(frame))
   }, tickMs)

@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../../src/core/base/deferred.ts'
 import { jsonBytes, objectFromBytes } from '../../../src/core/base/json-bytes.ts'
 import type { Connection, Listener, Network } from '../../../src/core/contracts/world.ts'
 
@@ -37,7 +36,7 @@ export async function serveSource(network: Network): Promise<Listener> {
 export class PlainCache<V> {
   readonly #source: Connection
   readonly #copies = new Map<string, V>()
-  readonly #waiting = new Map<number, Deferred<V | undefined>>()
+  readonly #waiting = new Map<number, PromiseWithResolvers<V | undefined>>()
   #id = 0
 
   private constructor(source: Connection) {
@@ -75,7 +74,7 @@ export class PlainCache<V> {
   }
 
   #ask(ask: 'get' | 'put', key: string, value?: V): Promise<V | undefined> {
-    const answer = createDeferred<V | undefined>()
+    const answer = Promise.withResolvers<V | undefined>()
     const id = ++this.#id
     this.#waiting.set(id, answer)
     this.#source.send(jsonBytes({ ask, id, key, value }))

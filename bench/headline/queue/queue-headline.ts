@@ -60,8 +60,6 @@ export const queueHeadline: Headline = {
 }
 
 async function measureQueues(options: Rounds): Promise<Comparison> {
-  if (Number.parseInt(process.versions.node, 10) < 22)
-    throw new Error(`graphile-worker needs Node.js 22 or later, not ${process.versions.node}`)
   const rows: Row[] = []
   const servers: string[] = []
   for (const { engine: name, kind, prefetch, flow, backlog } of matches) {

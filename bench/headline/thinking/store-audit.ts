@@ -35,7 +35,7 @@ export class StoreAudit {
 
   async read(url: string): Promise<this> {
     await using althing = await open(url)
-    for (let key = '/', hasMore = true; hasMore; ) {
+    for (let key = '/', hasMore = true; hasMore;) {
       const { kvs, more } = await althing.raw.range({ key, end: '0', limit: 10_000 })
       for (const each of kvs) this.add(each.key, Buffer.from(each.value).toString('latin1'))
       key = `${kvs.at(-1)?.key}\u0000`

@@ -172,7 +172,7 @@ export class ThinkingRun {
     const sinceMs = due >= population.agents ? killedMs : 0
     // The last agent is due first.
     const watched = provider.wokeMs.subarray(Math.max(0, population.agents - due))
-    for (let before = Infinity; ; ) {
+    for (let before = Infinity; ;) {
       await sleep(settleMs)
       const late = watched.reduce((sum, ms) => sum + Number(ms <= sinceMs), 0)
       if (late === 0 || late === before) return late

@@ -3,11 +3,11 @@ import * as api from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto'
 import {
-  BasicTracerProvider,
+  TracerProvider,
   BatchSpanProcessor,
   ParentBasedSampler,
   TraceIdRatioBasedSampler,
-} from '@opentelemetry/sdk-trace-base'
+} from '@opentelemetry/sdk-trace'
 import { open } from '../../../src/blocks/althing.ts'
 import { trace } from '../../../src/blocks/telemetry/tracing/trace.ts'
 import { nodeProxies } from '../../gateway/node-proxies.ts'
@@ -27,9 +27,9 @@ let order: (key: string, value: number) => Promise<unknown>
 
 function startSdk({ share, collector }: TracedSetup): api.Tracer {
   const sampler = new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(share) })
-  const spanProcessors = [new BatchSpanProcessor(new OTLPTraceExporter({ url: collector }))]
+  const spanProcessors = [new BatchSpanProcessor({ exporter: new OTLPTraceExporter({ url: collector }) })]
   api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-  api.trace.setGlobalTracerProvider(new BasicTracerProvider({ sampler, spanProcessors }))
+  api.trace.setGlobalTracerProvider(new TracerProvider({ sampler, spanProcessors }))
   return api.trace.getTracer('bench')
 }
 

@@ -1,7 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixRange, textFromBytes } from '../../core/base/bytes.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { addSampler, type TracedOperation, traceOperation } from '../../core/contracts/tracing.ts'
 import { putJson } from '../../core/block/key-operations.ts'
@@ -155,7 +154,7 @@ describe('waiting', () => {
 
   test('a full mailbox refuses calls, and aborted ones do not run', async () => {
     await simulate(async (app) => {
-      const gate = createDeferred<void>()
+      const gate = Promise.withResolvers<void>()
       const counters = openCounters(app, { run: () => gate.promise })
       await counters.host()
       await counters.call('a', 'get')

@@ -1,6 +1,5 @@
 // Collections, timers and lifecycle, on every engine.
 import { describe, expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { eventually, failureOf, keysUnder, withBed } from '../../core/block/test-bed.test-support.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { effort } from '../../../test/levels/level.ts'
@@ -168,7 +167,7 @@ describe('an actor', () => {
 
   test('finishes its method on a closing host, while the rest of its partition moves on', async () => {
     await withBed(async (app) => {
-      const [started, gate] = [createDeferred<void>(), createDeferred<void>()]
+      const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
       let runs = 0
       const run = async (self: Counter): Promise<number> => {
         self.set('count', ++runs)

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import { byteStringFromBytes } from '../../core/base/bytes.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { Connection } from '../../core/contracts/world.ts'
@@ -62,7 +61,7 @@ function onFrames(app: App, instead: (frame: Uint8Array, connection: Connection)
 describe('a write', () => {
   test('holds back the reads that saw it until it is stored', async () => {
     await simulate(async (app) => {
-      const gate = createDeferred<void>()
+      const gate = Promise.withResolvers<void>()
       const counters = openCounters(onWrites((send) => gate.promise.then(send))(app))
       await counters.host()
       const seen: number[] = []
@@ -203,7 +202,7 @@ describe('a host', () => {
       await first.host()
       await first.call('a', 'add', 1, { key: 'k' })
       await first.close()
-      const gate = createDeferred<void>()
+      const gate = Promise.withResolvers<void>()
       const range: App['store']['range'] = async (request, options) => {
         if (request.key.includes('/receipts/')) await gate.promise
         return await app.store.range(request, options)
@@ -307,7 +306,7 @@ describe('a host', () => {
     await simulate(async (app) => {
       const older = new ActorService(app).open('counters', { state: {}, methods: { get: () => 0 } })
       const host = await older.host()
-      const gate = createDeferred<undefined>()
+      const gate = Promise.withResolvers<undefined>()
       const counters = openCounters(app, {
         partitions: 64,
         wake: ({ id }) => (id === 'b' ? gate.promise : undefined),
@@ -368,7 +367,7 @@ describe('the connection to a host', () => {
       const hello = Uint8Array.from({ length: 60 }, () => 1)
       for (const frames of [[], [hello, Buffer.from('[[1,0,1,"a","add",0,0,1000,0,1]]')]]) {
         const connection = await app.world.network.connect(host.address)
-        const closed = createDeferred<void>()
+        const closed = Promise.withResolvers<void>()
         let heard = 0
         connection.handle({ frame: () => void heard++, closed: () => closed.resolve() })
         for (const frame of frames) connection.send(frame)

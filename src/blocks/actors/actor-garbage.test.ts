@@ -1,7 +1,6 @@
 // Finished work that reaches the old generation brings on full garbage collections, and those decide a host's p99.
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { payload, payloadBytes, promotedBytes } from '../../core/base/promoted-bytes.test-support.ts'
 import { open } from '../../index.ts'
 
@@ -11,7 +10,7 @@ const width = 8
 async function expectInputsToDieYoung(way: 'write' | 'read' | 'tell'): Promise<void> {
   await using althing = await open('memory:', { logger: { log() {} } })
   let left = 0
-  let round = createDeferred<void>()
+  let round = Promise.withResolvers<void>()
   const take = async (_self: unknown, _input: string): Promise<void> => {
     await setImmediate()
     if (--left === 0) round.resolve()
@@ -29,7 +28,7 @@ async function expectInputsToDieYoung(way: 'write' | 'read' | 'tell'): Promise<v
   const run = async (count: number): Promise<void> => {
     for (let done = 0; done < count; done++) {
       left = width
-      round = createDeferred()
+      round = Promise.withResolvers()
       await Promise.all([round.promise, ...Array.from({ length: width }, (_, i) => send(i))])
     }
   }

@@ -68,7 +68,7 @@ export async function withLayout<T>(
   read: (layout: Layout, locator: Locator) => Promise<T>,
   known?: Layout,
 ): Promise<T> {
-  for (let layout = known ?? (await readLayout(access.store, name, call)); ; ) {
+  for (let layout = known ?? (await readLayout(access.store, name, call)); ;) {
     const before = layout.homes
     const locator = new Locator(access, layout.keys)
     locator.follow(before)

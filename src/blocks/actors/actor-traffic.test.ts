@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { type App, keysUnder, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Operation, Store } from '../../core/contracts/store.ts'
 import { partitionOf } from './actor-keys.ts'
@@ -112,7 +111,7 @@ test.each([1, 16])(
 
 test("a read of a collection waits only for the actor's writes to the same keys", async () => {
   await simulate(async (plain) => {
-    const gate = createDeferred<void>()
+    const gate = Promise.withResolvers<void>()
     const txn: Store['txn'] = async (request, options) => {
       if (request.then?.some(({ op, key }) => op === 'put' && key.includes('/data/'))) await gate.promise
       return await plain.store.txn(request, options)
@@ -136,7 +135,7 @@ test("a read of a collection waits only for the actor's writes to the same keys"
 
 test('a tell counts once if the watch reports it after a read has delivered it', async () => {
   await simulate(async (app) => {
-    const [reads, events] = [createDeferred<void>(), createDeferred<void>()]
+    const [reads, events] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const txn: Store['txn'] = async (request, options) => {
       if (request.then?.[0]?.key.includes('/mail/') === true) await reads.promise
       return await app.store.txn(request, options)
@@ -167,7 +166,7 @@ test('a tell counts once if the watch reports it after a read has delivered it',
 test('a new tell does not overtake the backlog in the store', async () => {
   await simulate(async (app) => {
     const seen: string[] = []
-    const gates = new Map(['actor-0', 'actor-100'].map((id) => [id, createDeferred<void>()]))
+    const gates = new Map(['actor-0', 'actor-100'].map((id) => [id, Promise.withResolvers<void>()]))
     const run = (_: unknown, note: string) => seen.push(note) && gates.get(note)?.promise
     const counters = openCounters(app, { run })
     await counters.host()

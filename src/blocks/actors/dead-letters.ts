@@ -130,7 +130,7 @@ export async function resolveDeadLetters(
     isAll,
     targets: dryRun === true ? targetsOf(letters) : undefined,
   })
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await listDeadLetters(access, name, { ...call, prefix, after, limit: 1_000 })
     for (const letter of page) {
       const { id, target, input, error } = letter

@@ -86,7 +86,7 @@ async function readCollections(
   const found: StoredActor['collections'][number][] = []
   for (const type of ['list', 'map'] as const) {
     const { key: start, end } = prefixRange(`${root}${type}\t`)
-    for (let key = start; found.length < 100; ) {
+    for (let key = start; found.length < 100;) {
       const [first] = (await store.range({ key, end, limit: 1, skipCount: true, keysOnly: true }, call)).kvs
       if (first === undefined) break
       const [name = ''] = first.key.slice(start.length).split('\t')

@@ -2,7 +2,6 @@ import { Backlog } from '../../core/admission/backlog.ts'
 import type { Place } from '../../core/admission/places.ts'
 import { TimeSlices } from '../../core/admission/time-slices.ts'
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { Heap } from '../../core/base/heap.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
@@ -55,7 +54,7 @@ export class Inbox {
   /** The messages being handled, by slot. A set would slow down quick handlers. */
   readonly #slots: (BusMessage | undefined)[] = []
   readonly #freeSlots: number[] = []
-  readonly #idle = createDeferred<void>()
+  readonly #idle = Promise.withResolvers<void>()
   #isClosed = false
   #loggedMs = -Infinity
   dropped = 0

@@ -1,7 +1,6 @@
 import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { listenForAbort } from '../../core/base/listen-for-abort.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -21,7 +20,7 @@ export interface Outgoing {
 }
 
 interface Waiting extends Outgoing {
-  readonly written: Deferred<void>
+  readonly written: PromiseWithResolvers<void>
   state: 'waiting' | 'sent' | 'given-up'
 }
 
@@ -61,7 +60,7 @@ export class Outbox {
       const text = `${bytes} bytes of messages are already waiting to be sent; publish more slowly`
       throw refusal('overloaded', text, { limit: maxWaitingBytes })
     }
-    const waiting: Waiting = { message, to, written: createDeferred(), state: 'waiting' }
+    const waiting: Waiting = { message, to, written: Promise.withResolvers(), state: 'waiting' }
     // No `AbortSignal` is created here: on Node.js 20, one costs more than the rest of a message.
     const giveUp = (code: 'aborted' | 'timeout', text: string): void => {
       const outcome = waiting.state === 'sent' ? 'unknown' : 'none'
@@ -110,7 +109,7 @@ export function batchOf(messages: readonly Outgoing[]): Uint8Array {
 
 export function* messagesIn(batch: Uint8Array): Generator<Uint8Array> {
   const view = new DataView(batch.buffer, batch.byteOffset, batch.length)
-  for (let at = 0; at + headBytes <= batch.length; ) {
+  for (let at = 0; at + headBytes <= batch.length;) {
     const end = at + headBytes + view.getUint32(at)
     yield batch.subarray(at + headBytes, end)
     at = end

@@ -1,7 +1,6 @@
 import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
@@ -49,7 +48,7 @@ export class Repliers {
   async announce(id: string, pattern: string, signal: AbortSignal | undefined): Promise<() => Promise<void>> {
     const { closing } = this.#parts
     const ending = new AbortController()
-    const registered = createDeferred<void>()
+    const registered = Promise.withResolvers<void>()
     const running = this.#keepRegistered(id, pattern, registered, anySignal([closing, ending.signal]))
     const end = async (): Promise<void> => {
       ending.abort()
@@ -86,7 +85,7 @@ export class Repliers {
   async #keepRegistered(
     id: string,
     pattern: string,
-    registered: Deferred<void>,
+    registered: PromiseWithResolvers<void>,
     signal: AbortSignal,
   ): Promise<void> {
     const { store, world, keeper, program, address } = this.#parts
@@ -110,7 +109,7 @@ export class Repliers {
   /** Watches the registry. Resolves when its first state has arrived. */
   #follow(): Promise<void> {
     const { store, world, closing: signal } = this.#parts
-    const first = createDeferred<void>()
+    const first = Promise.withResolvers<void>()
     const onState = ({ kvs }: { readonly kvs: ReadonlyMap<string, KeyValue> }): void => {
       this.#known = treeOf([...kvs.values()])
       first.resolve()

@@ -1,5 +1,4 @@
 import { BurstTracker } from '../../core/admission/burst-tracker.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import {
   AlthingError,
@@ -53,7 +52,7 @@ const handBackMs = 1_000
 export class Requests {
   readonly #parts: RequestsParts
   readonly #bursts: BurstTracker
-  readonly #awaitedAnswers = new Map<string, Deferred<BusMessage>>()
+  readonly #awaitedAnswers = new Map<string, PromiseWithResolvers<BusMessage>>()
   readonly #inboxes = new Map<string, Inbox>()
   readonly #refusals: [BusMessage, AlthingError][] = []
   #refusalTimer: Timer | undefined
@@ -82,7 +81,7 @@ export class Requests {
       .endWith(signal)
       .endWith(scope?.signal)
       .endAfter({ timers: pending }, timeoutMs, late)
-    let answered = createDeferred<BusMessage>()
+    let answered = Promise.withResolvers<BusMessage>()
     this.#awaitedAnswers.set(id, answered)
     const gone = new Set<string>()
     const retriesLeft = Number.isFinite(scope?.retriesLeft) ? scope?.retriesLeft : undefined
@@ -102,7 +101,7 @@ export class Requests {
         if (answer.header.hasLeft !== true) return answer
         outcome = 'none'
         gone.add(to)
-        answered = createDeferred()
+        answered = Promise.withResolvers()
         this.#awaitedAnswers.set(id, answered)
       }
     }

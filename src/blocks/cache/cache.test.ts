@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import {
   type App,
   eventually,
@@ -58,7 +57,7 @@ test('all processes share one load; the others get its value', () =>
   withBed(async (app, bed) => {
     let loads = 0
     const got: (User | undefined)[] = []
-    const loading = createDeferred<User>()
+    const loading = Promise.withResolvers<User>()
     const load = async (): Promise<User> => {
       loads++
       return await loading.promise
@@ -162,8 +161,8 @@ test('a process that hears nothing serves no value from before for longer than m
 test('a value loaded before a change is not kept after it', () =>
   withBed(async (app) => {
     const source = { name: 'old' }
-    const reading = createDeferred<void>()
-    const answering = createDeferred<void>()
+    const reading = Promise.withResolvers<void>()
+    const answering = Promise.withResolvers<void>()
     let loads = 0
     const users = await opened(app, {
       load: async () => {
@@ -323,7 +322,7 @@ test('what is saved later survives the process that wrote it, and is read meanwh
 test('no invalidation of an unsaved value shows the old one of the source', () =>
   withBed(async (app) => {
     const source = new Map([['apples', 1]])
-    const mayEnd = createDeferred<void>()
+    const mayEnd = Promise.withResolvers<void>()
     const load = (key: string) => source.get(key)
     const save = (key: string, value: number) => mayEnd.promise.then(() => source.set(key, value))
     const stock = await opened<number>(app, { load, save, behind: true })

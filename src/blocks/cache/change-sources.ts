@@ -1,5 +1,4 @@
 // The two sources of cache changes for `ChangeFeed`: a watched store key, and the notices of plain keys on Redis.
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { PlainKeys, PlainNotices } from '../../core/contracts/plain-keys.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -65,8 +64,8 @@ export class PlainChanges implements ChangeSource {
   }
 
   async follow(follower: ChangeFollower, signal: AbortSignal): Promise<void> {
-    const listening = createDeferred<boolean>()
-    const ended = createDeferred<void>()
+    const listening = Promise.withResolvers<boolean>()
+    const ended = Promise.withResolvers<void>()
     // It subscribes first, and then reads the newest numbers. Messages that come in between wait here.
     const early: PlainNotices[] = []
     let heard: number[] | undefined

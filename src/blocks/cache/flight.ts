@@ -3,7 +3,6 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { maskedPath } from '../../core/base/masking.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
@@ -92,7 +91,7 @@ export class Flight<Value> {
   /** How many loads of other processes ended without a value while this flight waited. */
   #emptyLoads = 0
   #callerCount = 0
-  #loading: { readonly sinceMs: number; readonly closed: Deferred<never> } | undefined
+  #loading: { readonly sinceMs: number; readonly closed: PromiseWithResolvers<never> } | undefined
   /** True once later callers must not join, because the entry has changed. */
   #isOutdated = false
   /** True once the value must not be kept in memory either. */
@@ -100,7 +99,7 @@ export class Flight<Value> {
   /** Whether the entry has changed since the last read began. */
   #hasChanged = false
   /** Set only while the flight waits for another process's load. */
-  #changed: Deferred<void> | undefined
+  #changed: PromiseWithResolvers<void> | undefined
   #changedRevision = 0
   /** Like `#changedRevision`, but only since the last read began. */
   #changedDuringRead = 0
@@ -307,7 +306,7 @@ export class Flight<Value> {
 
   async #nextChange(withinMs: number): Promise<void> {
     const { signal } = this.#stopped
-    this.#changed = createDeferred()
+    this.#changed = Promise.withResolvers()
     if (this.#hasChanged) this.#changed.resolve()
     await settledWithin(this.#parts.world, untilAborted(this.#changed.promise, signal), withinMs)
     if (signal.aborted) throw signal.reason
@@ -325,7 +324,7 @@ export class Flight<Value> {
     let keep = this.#request.keep
     const startedMs = this.#nowMs()
     const { signal } = this.#stopped
-    const closed = createDeferred<never>()
+    const closed = Promise.withResolvers<never>()
     closed.promise.catch(() => {})
     this.#loading = { sinceMs: startedMs, closed }
     let heedsSignal = false

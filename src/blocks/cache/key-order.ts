@@ -1,6 +1,5 @@
 // Keeps one process's writes to each cache key in the order of their calls. Writes that wait for the same turn form a
 // batch, in which the newest replaces the older ones. So a busy key builds up no backlog.
-import { createDeferred } from '../../core/base/deferred.ts'
 
 export type WriteKind = 'set' | 'delete'
 
@@ -39,7 +38,7 @@ export class KeyOrder {
     const findsEntry = writes[0]?.kind === 'set' ? writes.at(-1)?.kind === 'set' : undefined
     const before = (batch?.opened ?? this.#last.get(key))?.then(() => writes[index + 1]?.isCovered ?? false)
     // A write is "covered" once it, or a newer one of its batch, has succeeded. Each waits for the next newer one.
-    const ended = createDeferred<boolean>()
+    const ended = Promise.withResolvers<boolean>()
     const isCovered = Promise.all([before, ended.promise]).then((outcomes) => outcomes.includes(true))
     if (kind !== undefined) writes.push({ kind, isCovered })
     if (index === 0) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { copyValue } from '../../core/base/copy-value.ts'
 import { simulate } from '../../core/block/test-bed.test-support.ts'
@@ -37,8 +37,8 @@ test.each([
   }),
 )
 
-test('a copy has the same JSON, and a circular value is left alone', () => {
-  fc.assert(fc.property(fc.json(), (text) => JSON.stringify(copyValue(JSON.parse(text))) === text))
+test('a copy has the same JSON, and a circular value is left alone', async () => {
+  await fc.assert(fc.property(fc.json(), (text) => JSON.stringify(copyValue(JSON.parse(text))) === text))
   expect(JSON.stringify(copyValue(JSON.parse('{"__proto__":{"a":1}}')))).toBe('{"__proto__":{"a":1}}')
   const ring: unknown[] = []
   ring.push(ring, ring)

@@ -105,7 +105,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
 
   async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
     const steps: PlainStep[] = [{ op: 'delete', key: this.#entryKey(key) }, this.#notice({ keys: [key] })]
-    for (let seen = 0; ; ) {
+    for (let seen = 0; ;) {
       const claim = await this.#claim(key, 'write', seen, steps, call)
       if (claim !== undefined) {
         // The fence may have ended between its check and the claim.
@@ -297,7 +297,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   async #deleteMembers(set: string, keyOf: (member: string) => string, call?: WriteOptions): Promise<number> {
     let deleted = 0
     const drain = async (_: unknown, partition: number): Promise<void> => {
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const keys = await this.#keys.members(partition, set, membersPerStep, call)
         if (keys.length === 0) return
         const steps = keys.flatMap((value): PlainStep[] => [

@@ -90,7 +90,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
     const load = this.keys.load(key)
     return await this.#onLease(call, async (lease) => {
-      for (let seen = 0; ; ) {
+      for (let seen = 0; ;) {
         const then: Operation[] = [
           { op: 'put', key: load, value: bytesFromText('write'), lease: lease.id },
           deleteKey(this.keys.entry(key)),

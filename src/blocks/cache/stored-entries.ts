@@ -73,7 +73,7 @@ export class StoredEntries<Value> {
   async deleteTagged(tag: string, call?: WriteOptions): Promise<number> {
     const range = this.keys.tag(tag)
     await this.#outdateLoads(call)
-    for (let deleted = 0; ; ) {
+    for (let deleted = 0; ;) {
       const { kvs, more } = await this.#store.range({ ...range, limit: taggedPerStep, skipCount: true }, call)
       if (kvs.length === 0) return deleted
       const keys = kvs.map(({ value }) => textFromBytes(value))

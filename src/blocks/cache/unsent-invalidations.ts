@@ -85,7 +85,7 @@ export class UnsentInvalidations {
     const { signal } = this.#closing
     const backoff = new Backoff(this.#world.random, retryPauses)
     // After a failure, send just one to find out whether the store is back.
-    for (let count = 1; this.#size > 0 && !signal.aborted; ) {
+    for (let count = 1; this.#size > 0 && !signal.aborted;) {
       try {
         const unsent = [...this.#tagsOrAll.values(), ...this.#keys.values()]
         await Promise.all(unsent.slice(0, count).map(this.#send))

@@ -243,7 +243,7 @@ async function readWithTasks(
   const running = new Set(
     kvs.flatMap(({ key }) => (key.startsWith(keys.runs) ? key.split('/').slice(-1) : [])),
   )
-  for (const left = [...new Set([...ids, ...named, ...running])]; left.length > 0; ) {
+  for (const left = [...new Set([...ids, ...named, ...running])]; left.length > 0;) {
     const reads = left
       .splice(0, tasksAtOnce)
       .map((id) =>

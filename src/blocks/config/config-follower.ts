@@ -2,7 +2,6 @@ import { kvsOf } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { noteFailure, reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
@@ -59,7 +58,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   readonly instance: string
   readonly ready: Promise<void>
   readonly #options: FollowerOptions<Values>
-  readonly #ready = createDeferred<void>()
+  readonly #ready = Promise.withResolvers<void>()
   readonly #states = new Conflated<ConfigState<Values>>()
   readonly #closing = new AbortController()
   readonly #silence: Silence

@@ -16,7 +16,7 @@ export async function* earlierRecords(
   call: CallOptions,
 ): AsyncGenerator<Records> {
   const previousStable = async (scope: string, stable: StoredVersion): Promise<StoredVersion | undefined> => {
-    for (let end = historyKey(scope, stable.version); ; ) {
+    for (let end = historyKey(scope, stable.version); ;) {
       const range = { ...historyRange(scope), end, limit: 1, skipCount: true }
       const [kv] = (await store.range({ ...range, order: 'descending' }, call)).kvs
       if (kv === undefined) return undefined

@@ -1,6 +1,5 @@
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, type ByteString } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { LeaseParts } from '../../core/block/store-parts.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
@@ -33,7 +32,7 @@ export class InstanceReporter {
   readonly #running: Promise<void>
   #latest: ReportBody | undefined
   #written: string | undefined
-  #changed: Deferred<void> = createDeferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers()
 
   constructor(options: ReporterOptions) {
     this.#options = options
@@ -68,7 +67,7 @@ export class InstanceReporter {
     await onOwnLease(leaseOptions, signal, async (lease, ended) => {
       this.#written = undefined
       while (!ended.aborted) {
-        this.#changed = createDeferred()
+        this.#changed = Promise.withResolvers()
         await this.#put(lease)
         await pause(world, spreadMs, ended)
         await untilAborted(this.#changed.promise, ended)

@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkedRule, isChosen, releasePlace, widenedRule } from './staged-release.ts'
 
 const nobody = { labels: {} }
 
 describe('staged release', () => {
-  test('who is in a share is in every larger one, and all are in 100', () => {
-    fc.assert(
+  test('who is in a share is in every larger one, and all are in 100', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.nat(100), fc.nat(100), (instance, a, b) => {
         const [small, large] = [Math.min(a, b), Math.max(a, b)]
         const isIn = (share: number) => isChosen('api', { share }, { instance, ...nobody })

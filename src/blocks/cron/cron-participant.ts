@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, TxnReply } from '../../core/contracts/store.ts'
@@ -66,10 +65,10 @@ const removedWarning =
  */
 export class CronParticipant {
   readonly #options: ParticipantOptions
-  readonly #installed = createDeferred<void>()
+  readonly #installed = Promise.withResolvers<void>()
   readonly #stopping = new AbortController()
   readonly #runner: CronRunner
-  #changed: Deferred<void> = createDeferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers()
   #isInstalled = false
   #isRemovedHere = false
   /** The revision on which this instance has just tried a write, or 0. It then waits for the state to change. */
@@ -194,7 +193,7 @@ export class CronParticipant {
     const { world, name } = this.#options
     const backoff = new Backoff(world.random, retryBackoff)
     while (!this.#stopping.signal.aborted) {
-      this.#changed = createDeferred()
+      this.#changed = Promise.withResolvers()
       let waitMs = maxSleepMs
       try {
         waitMs = await this.#step()

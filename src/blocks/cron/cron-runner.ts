@@ -18,7 +18,6 @@ import { RefusalLog, type RefusalWait, refusalIn, refusalWait } from '../../core
 import { errorText } from '../../core/base/error-text.ts'
 import { maxOverruns, neverFits } from '../../core/contracts/shifts.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { CronEnd } from './cron-state.ts'
 
 export interface RunnerOptions extends LeaseParts {
@@ -146,7 +145,7 @@ export class CronRunner {
     if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })
     const sinceMs = clock.monotonicMs()
     const outOfTime = new AbortController()
-    const end = createDeferred<CronEnd>()
+    const end = Promise.withResolvers<CronEnd>()
     const interrupt = (): void => {
       const { id, attempt, uncounted = 0 } = options.active
       const reason = refusal('closed', 'the call of work() is out of time')

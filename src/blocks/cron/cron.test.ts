@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import {
@@ -160,7 +159,7 @@ describe('a holder that dies in its run', () => {
       const calls: Call[] = []
       const changes = { delivery, every: rarely }
       const leaving = new CronService(app)
-      const began = createDeferred<void>()
+      const began = Promise.withResolvers<void>()
       const run = async ({ signal }: CronRun) => {
         began.resolve()
         await untilAborted(new Promise(() => {}), signal)

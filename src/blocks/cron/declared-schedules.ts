@@ -94,7 +94,7 @@ export class Declarer {
     const { store, world, keeper, program, key } = this.#parts
     const leaseOptions = { world, keeper, ttl: '30s', retryMs: 1_000, what: 'the schedules of this process' }
     return onOwnLease(leaseOptions, signal, async (lease, ended) => {
-      for (const sinceMs = world.clock.wallMs(); !ended.aborted; ) {
+      for (const sinceMs = world.clock.wallMs(); !ended.aborted;) {
         const changed = (this.#changed = new AbortController()).signal
         const definitions = [...this.#declared.values()].map(({ definition }) => definition)
         const declaration: Declaration = { program, sinceMs, definitions, isPartial: this.#isPartial }

@@ -1,6 +1,5 @@
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { Conflated } from '../../core/block/conflated.ts'
@@ -35,7 +34,7 @@ export class WatchedLiveSet implements LiveSet {
     this.#options = options
     this.#list = new InstanceList(options.world.logger)
     this.#states.set(notLoaded)
-    const ready = createDeferred<void>()
+    const ready = Promise.withResolvers<void>()
     this.ready = ready.promise
     ready.promise.catch(() => {})
     const publish = (state: RangeState, stale: boolean): void => {

@@ -61,7 +61,7 @@ export class OwnEntry {
     if (this.#isRetrying) return
     this.#isRetrying = true
     const { world, service, id } = this.#parts
-    for (let failures = 0; this.#isBehind && !signal.aborted; ) {
+    for (let failures = 0; this.#isBehind && !signal.aborted;) {
       try {
         await this.sync()
       } catch (error) {

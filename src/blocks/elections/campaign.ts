@@ -5,7 +5,6 @@ import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { abortedError, pause, untilAborted } from '../../core/contracts/waiting.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import {
   type ElectionEntry,
@@ -95,7 +94,7 @@ export class Campaign {
   async #waitForTurn(lease: KeptLease, ownKv: KeyValue): Promise<ExclusiveHold | undefined> {
     const { keys, signal } = this.#request
     const following = new AbortController()
-    const outcome = createDeferred<ExclusiveHold | undefined>()
+    const outcome = Promise.withResolvers<ExclusiveHold | undefined>()
     const onAbort = (): void => outcome.reject(abortedError(signal))
     const onLost = (): void => outcome.resolve(undefined)
     const unlisten = listenForAbort(signal, onAbort)

@@ -1,5 +1,4 @@
 import type { ByteString } from '../../core/base/bytes.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { type ElectionKeys, type ElectionView, electionView } from './election-view.ts'
@@ -26,7 +25,7 @@ export class ElectionViews {
   async follow(keys: ElectionKeys, signal: AbortSignal, listener: Listener): Promise<void> {
     if (signal.aborted) return
     const followed = this.#followed.get(keys.range.key) ?? this.#start(keys)
-    const left = createDeferred<void>()
+    const left = Promise.withResolvers<void>()
     const onLeave = (): void => left.resolve()
     signal.addEventListener('abort', onLeave, { once: true })
     followed.listeners.add(listener)

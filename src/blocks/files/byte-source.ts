@@ -55,7 +55,7 @@ export class ByteSource {
   }
 
   async *next(maxBytes: number): AsyncGenerator<Uint8Array> {
-    for (let left = maxBytes; left > 0 && (await this.hasMore()); ) {
+    for (let left = maxBytes; left > 0 && (await this.hasMore());) {
       const chunk = this.#unread.subarray(0, left)
       this.#unread = this.#unread.subarray(chunk.length)
       left -= chunk.length

@@ -1,7 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { Batcher } from '../../core/base/batcher.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import {
   AlthingError,
@@ -28,7 +27,7 @@ export interface CommitterParts extends StoreParts {
 }
 
 interface Waiting extends Submission {
-  readonly done: Deferred<unknown>
+  readonly done: PromiseWithResolvers<unknown>
   readonly signal: AbortSignal
   /** True once the change is in a batch. From then on, cancelling it has an unknown outcome. */
   isTaken: boolean
@@ -111,7 +110,7 @@ export class Committer {
         'overloaded',
         'too many file changes are queued in this process; await some before starting more',
       )
-    const waiting: Waiting = { ...submission, done: createDeferred(), signal, isTaken: false }
+    const waiting: Waiting = { ...submission, done: Promise.withResolvers(), signal, isTaken: false }
     if (signal.aborted) throw this.#cancellationError(waiting)
     this.#queue.add(waiting)
     // Closing already ends every batch, so most calls need no abort listener of their own.

@@ -37,7 +37,7 @@ export class FileReader {
    */
   async *bytes(path: Path, file: FileEntry, span: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     let { extents } = file
-    for (let { start } = span; start < span.end; ) {
+    for (let { start } = span; start < span.end;) {
       try {
         for await (const chunk of this.extents(extents, { start, end: span.end }, signal)) {
           start += chunk.length
@@ -102,7 +102,7 @@ export class FileReader {
     const shared = await untilAborted(this.#packs.read(upload, slot, { start, end }), signal)
     // The read that concurrent callers share yields nothing if the pack has changed. Then read alone.
     if (shared !== undefined) return shared
-    for (let missingBlob: string | undefined; ; ) {
+    for (let missingBlob: string | undefined; ;) {
       const pack = await this.#record(upload, signal)
       if (pack?.slots[slot]?.isFree !== false)
         throw new Gone(`the blob ${upload}, which packs several small files, has no entry ${slot}`)

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import { prefixRange } from '../../core/base/bytes.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { BlobBody, PutBlobOptions } from '../../core/contracts/blobs.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Store, TxnRequest } from '../../core/contracts/store.ts'
@@ -19,7 +18,7 @@ const putsUnder = (kind: string) => (request: TxnRequest) =>
 
 /** Holds up the first call that passes it. */
 function createGate() {
-  const [reached, opened] = [createDeferred<void>(), createDeferred<void>()]
+  const [reached, opened] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   let isFirst = true
   const pass = async (): Promise<void> => {
     if (!isFirst) return

@@ -1,5 +1,4 @@
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Pack, Span } from './records.ts'
 
@@ -10,7 +9,7 @@ export interface PackSource {
 
 interface Wanted extends Span {
   readonly slot: number
-  readonly done: Deferred<Uint8Array | undefined>
+  readonly done: PromiseWithResolvers<Uint8Array | undefined>
 }
 
 /** A gap of up to this size between two files is cheaper to fetch than a second request. */
@@ -31,7 +30,7 @@ export class PackReads {
 
   /** Resolves to `undefined` if the pack has changed or is damaged. The caller then reads its slot on its own. */
   read(upload: string, slot: number, span: Span): Promise<Uint8Array | undefined> {
-    const wanted: Wanted = { ...span, slot, done: createDeferred() }
+    const wanted: Wanted = { ...span, slot, done: Promise.withResolvers() }
     const others = this.#gathering.get(upload)
     if (others === undefined) void detached(() => this.#serve(upload, [wanted]))
     else others.push(wanted)

@@ -23,7 +23,7 @@ export async function countBelow(
   let bytes = 0
   let names = 0
   const limit = Math.min(maxNames + 1, 1_000)
-  for (const left = [directory]; left.length > 0 && names <= maxNames; ) {
+  for (const left = [directory]; left.length > 0 && names <= maxNames;) {
     const count = async (id: string): Promise<void> => {
       for await (const kvs of pagesIn(store, { ...fileKeys.entries(id), limit, revision }, { signal })) {
         names += kvs.length

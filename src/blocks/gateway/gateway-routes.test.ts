@@ -3,7 +3,6 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { open } from '../althing.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
 import {
@@ -225,7 +224,7 @@ test('rules come from the configuration centre, and the last good ones stay', as
 
 test('a gateway opens with the rules that are still being read', async () => {
   const { gatewayWith } = await bed(['site', 'orders'])
-  const read = createDeferred<void>()
+  const read = Promise.withResolvers<void>()
   const subscribe: RuleSource['subscribe'] = (listener) => {
     setImmediate(() => {
       listener({ values: { routes: twoServices } })

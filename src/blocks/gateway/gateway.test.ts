@@ -3,7 +3,6 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { AddressInfo } from 'node:net'
 import { request } from 'undici'
 import { afterEach, describe, expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
@@ -71,7 +70,7 @@ async function send(
 }
 
 test('requests that come before discovery has answered wait for it', async () => {
-  const known = createDeferred<void>()
+  const known = Promise.withResolvers<void>()
   const liveSet = new GivenLiveSet()
   const { address } = await instanceServer(ok)
   const gateway = await createGateway(
@@ -178,8 +177,8 @@ describe('refusals', () => {
   })
 
   test('past the bound of requests under way: 503, at once, while the others are served', async () => {
-    const release = createDeferred<void>()
-    const arrived = createDeferred<void>()
+    const release = Promise.withResolvers<void>()
+    const arrived = Promise.withResolvers<void>()
     const slow: RequestListener = (_request, response) => {
       arrived.resolve()
       void release.promise.then(() => response.end('slow'))

@@ -4,7 +4,6 @@ import { connect as connectHttp2 } from 'node:http2'
 import { connect } from 'node:net'
 import { Client, request } from 'undici'
 import { expect, test, vi } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { testTls } from '../../world/certificates.test-support.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
 import {
@@ -123,7 +122,7 @@ test.each(['inner.example', null])('the instance gets one Host when a rule sets 
 
 // node-http-proxy#783
 test('a client that leaves a refused WebSocket frees the connection to the instance', async () => {
-  const closed = createDeferred<void>()
+  const closed = Promise.withResolvers<void>()
   const gateway = await gatewayTo(
     await rawUpstream((socket) => {
       socket.once('data', () => socket.write('HTTP/1.1 404 Not Found\r\nContent-Length: 99\r\n\r\nno'))

@@ -126,7 +126,7 @@ export class SegmentIds {
       .endWith(this.#closing.signal, ({ reason }) => reason)
       .endAfter(this.#parts.world, timeoutMs, () => timedOut(timeoutMs, this.#failure))
     try {
-      for (let retryMs = minRetryMs; ; ) {
+      for (let retryMs = minRetryMs; ;) {
         limit.throwIfEnded()
         const id = this.#buffer.next()
         if (this.#buffer.wantsMore) void this.#fetch()

@@ -3,7 +3,6 @@ import { detached } from '../../core/base/async-context.ts'
 import { reportFailure, loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -60,7 +59,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   /** The error that explains why the generator has no worker ID. */
   #noWorkerCause: unknown
   /** Resolves when a worker ID or more reserved time may have become available. */
-  #progress: Deferred<void> = createDeferred()
+  #progress: PromiseWithResolvers<void> = Promise.withResolvers()
 
   private constructor(parts: GeneratorParts) {
     this.#parts = parts
@@ -374,7 +373,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
 
   #wakeWaiters(): void {
     const progress = this.#progress
-    this.#progress = createDeferred()
+    this.#progress = Promise.withResolvers()
     progress.resolve()
   }
 }

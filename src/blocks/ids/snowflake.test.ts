@@ -375,7 +375,7 @@ describe('snowflake ids', () => {
         const process = bed.spawn('holder', async (app) => {
           const ids = await serviceOf(app).snowflake('orders', { ttl: '5s', layout: { workerBits: 1 } })
           seen.before = ids.next()
-          for (let lastMs = app.world.clock.monotonicMs(); ; ) {
+          for (let lastMs = app.world.clock.monotonicMs(); ;) {
             await sleep(app.world, 20)
             const nowMs = app.world.clock.monotonicMs()
             if (nowMs - lastMs > 5_000) break

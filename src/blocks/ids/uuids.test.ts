@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { World } from '../../core/contracts/world.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
@@ -144,8 +144,8 @@ describe('explain', () => {
     expect(explainId(String(id))).toMatchObject(expected)
   })
 
-  test('refuses what is no id, without ever throwing anything else', () => {
-    fc.assert(
+  test('refuses what is no id, without ever throwing anything else', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         fc.pre(!/^\d{1,19}$/.test(text))
         expect(() => explainId(text)).toThrow(expect.objectContaining({ code: 'invalid-argument' }))

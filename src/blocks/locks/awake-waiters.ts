@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Place } from './place.ts'
 
 /**
@@ -6,10 +5,10 @@ import type { Place } from './place.ts'
  * read for that and others do not, yet waiters that get permits together must continue in arrival order.
  */
 export class AwakeWaiters {
-  readonly #ends = new Map<Place, Deferred<void>>()
+  readonly #ends = new Map<Place, PromiseWithResolvers<void>>()
 
   add(place: Place): void {
-    if (place.queue.isSemaphore) this.#ends.set(place, createDeferred())
+    if (place.queue.isSemaphore) this.#ends.set(place, Promise.withResolvers())
   }
 
   /** Call it when the waiter has got its turn, has given up, or sleeps again. */

@@ -229,7 +229,7 @@ export class Place {
     first: RangeReply,
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly isAll: boolean }> {
     const kvs = [...first.kvs]
-    for (let { more } = first; more; ) {
+    for (let { more } = first; more;) {
       if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.queue.nearestCount)
         return { kvs, isAll: false }
       const unread = { key: span.key, end: kvs.at(-1)?.key ?? '' }

@@ -88,7 +88,7 @@ export class QueueOverview<P extends Party, Explanation> {
     const range = prefixRange(prefix + (start && keySegment('prefix', start)))
     const names = new Set<string>()
     // Each page continues after the last name's keys, which all start with `PREFIX/NAME/`.
-    for (let { key } = range; names.size < limit; ) {
+    for (let { key } = range; names.size < limit;) {
       const { kvs } = await this.store.range(
         { ...range, key, limit, keysOnly: true, skipCount: true },
         options,

@@ -165,5 +165,4 @@ function lostDuringWork(what: string, hold: Hold): unknown {
 
 /** The arguments of `with` after the name: a callback, or options followed by a callback. */
 export type WithArguments<Options, Held, T> =
-  | [body: (held: Held) => T | Promise<T>]
-  | [options: Options, body: (held: Held) => T | Promise<T>]
+  [body: (held: Held) => T | Promise<T>] | [options: Options, body: (held: Held) => T | Promise<T>]

@@ -1,13 +1,12 @@
 // Bugs that users reported of memberlist and of products built on it.
 import { expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { eventually, settle, simulate, sleep, type TestBed } from '../../core/block/test-bed.test-support.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { Membership } from './membership.ts'
 import { openDatagramTransport } from './membership-transport.ts'
 
 function joined(bed: TestBed, host: string, id = host, tags = {}): Promise<Membership> {
-  const member = createDeferred<Membership>()
+  const member = Promise.withResolvers<Membership>()
   bed.spawn(host, async ({ world }) => {
     const transport = await openDatagramTransport(world, { listen: `${host}:7946`, isInsecure: true })
     const membership = new Membership({ world, transport }, { id, tags })

@@ -1,6 +1,5 @@
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { deleteKey, hasDeleted } from '../../core/block/key-operations.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
@@ -25,7 +24,7 @@ const maxWaiting = 10_000
 
 interface Addition {
   readonly delta: bigint
-  readonly done: Deferred<bigint>
+  readonly done: PromiseWithResolvers<bigint>
 }
 
 /** This process's additions to one counter. Those that arrive during a write are batched into the next write. */
@@ -133,7 +132,7 @@ export class Counters extends Service {
         'overloaded',
         `${maxWaiting} additions to ${key} are already queued; await some before adding more`,
       )
-    const done = createDeferred<bigint>()
+    const done = Promise.withResolvers<bigint>()
     queue.waiting.push({ delta, done })
     if (!queue.isWriting) void detached(() => this.#drain(key, queue))
     return done.promise

@@ -1,6 +1,5 @@
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { type ByteString, type KeySpan } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
 import { isAsRead, kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
@@ -53,7 +52,7 @@ export class Gathering {
   readonly #key: ByteString
   readonly #following = new AbortController()
   #kvs: ReadonlyMap<ByteString, KeyValue> | undefined
-  #changed: Deferred<void> = createDeferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers()
   #failure: { readonly error: unknown } | undefined
   #arrivalRevision = 0
 
@@ -225,7 +224,7 @@ export class Gathering {
         pause(this.#options.world, Math.max(1, withinMs), either),
       )
     }
-    if (this.#changed === changed) this.#changed = createDeferred()
+    if (this.#changed === changed) this.#changed = Promise.withResolvers()
     this.#throwIfFailed()
   }
 }

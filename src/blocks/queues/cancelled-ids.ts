@@ -30,7 +30,7 @@ export async function freeCancelledIds(
 ): Promise<ReadonlySet<string>> {
   const { jobs, queue } = link
   const free = new Set<string>()
-  for (const remaining = [...new Set(ids)]; remaining.length > 0; ) {
+  for (const remaining = [...new Set(ids)]; remaining.length > 0;) {
     const batch = remaining.splice(0, idsPerRead)
     const found = await jobs.get(queue, batch, { signal, timeoutMs }).catch(ifError('permission-denied', []))
     const changes = found.flatMap((job) =>

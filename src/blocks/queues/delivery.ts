@@ -4,7 +4,6 @@ import { type WorkWait, workWait } from '../../core/admission/work-wait.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { SqlTransaction, StagedEnd } from '../../core/contracts/sql-jobs.ts'
@@ -132,7 +131,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly #claim: Claim
   readonly #waitOf: WaitOf | undefined
   /** Backs `settled`. It is created on demand, because most handlers do not read that. */
-  #settlement: Deferred<void> | undefined
+  #settlement: PromiseWithResolvers<void> | undefined
   #isStored = false
   /** A progress report that waits for an earlier write. Later reports replace its value. */
   #pendingReport: { value: unknown; stored?: Promise<unknown> } | undefined
@@ -186,8 +185,8 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
     this.#ensureSettlement().reject(error)
   }
 
-  #ensureSettlement(): Deferred<void> {
-    this.#settlement ??= createDeferred()
+  #ensureSettlement(): PromiseWithResolvers<void> {
+    this.#settlement ??= Promise.withResolvers()
     this.#settlement.promise.catch(() => {})
     return this.#settlement
   }

@@ -1,7 +1,6 @@
 // Implements `queue.processBatch`. Its worker is an ordinary one, whose handler for each job waits for that job's
 // batch. So each job keeps its own attempts, limits, fence and `atEnd`.
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
@@ -49,7 +48,7 @@ type Outcome = { readonly result: unknown } | { readonly error: unknown }
 // A job from its arrival until its batch ends. `end` settles its handler, and `outcome` comes from `fail` or `succeed`.
 interface Member<Payload> {
   readonly job: BatchJob<Payload> & Pick<ActiveDelivery<Payload>, 'endMs'>
-  readonly end: Deferred<unknown>
+  readonly end: PromiseWithResolvers<unknown>
   outcome?: Outcome
   batch?: Batch<Payload>
 }
@@ -121,7 +120,7 @@ export class JobBatches<Payload> {
       fail: (error: unknown) => void (member.outcome ??= { error }),
       succeed: (result: unknown) => void (member.outcome ??= { result }),
     })
-    const member: Member<Payload> = { job, end: createDeferred() }
+    const member: Member<Payload> = { job, end: Promise.withResolvers() }
     const { timers } = this.#world
     const markDue = (): void => {
       this.#isDue = true

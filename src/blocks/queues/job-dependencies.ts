@@ -46,7 +46,7 @@ export class JobDependencies {
   async resolve(signal?: AbortSignal): Promise<void> {
     const { store, keys } = this.#link
     const isNew = ({ key }: KeyValue): boolean => key.startsWith(keys.of('after/due/new', ''))
-    for (let conflicts = 0; conflicts < maxConflicts; ) {
+    for (let conflicts = 0; conflicts < maxConflicts;) {
       const { kvs } = await store.range({ ...keys.range('after/due'), ...onePage }, { signal })
       if (kvs.length === 0) return
       const progress = await Promise.all([

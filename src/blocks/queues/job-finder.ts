@@ -107,7 +107,7 @@ export async function findJobs(
   const isDescending = state === 'completed' || state === 'cancelled'
   const jobs: JobSummary[] = []
   let pageCursor = statesLeft[0] === startState && startCursor !== '' ? startCursor : undefined
-  for (let examined = 0; statesLeft[0] !== undefined && jobs.length < limit && examined < maxExamined; ) {
+  for (let examined = 0; statesLeft[0] !== undefined && jobs.length < limit && examined < maxExamined;) {
     const wanted = limit - jobs.length
     const query = { state: statesLeft[0], cursor: pageCursor, isDescending }
     const read = async (pageSize: number) => {
@@ -164,7 +164,7 @@ export async function findJobsInAllStates(
   // A job that changes its state meanwhile is found twice.
   const found = new Map<string, JobState>()
   for (const state of [undefined, 'dead', 'completed', 'cancelled'] as const)
-    for (let page: JobPage | undefined; found.size < limit && (!page || page.cursor !== undefined); ) {
+    for (let page: JobPage | undefined; found.size < limit && (!page || page.cursor !== undefined);) {
       page = await findJobs(link, { ...filter, state, limit: limit - found.size, cursor: page?.cursor }, call)
       for (const job of page.jobs) found.set(job.id, job.state)
     }

@@ -2,7 +2,6 @@
 // misses no end. Callers share one stream of all events, which is cheapest while most events are theirs. Once it
 // carries mostly other processes' results, each job gets a stream of its own ("alone") for a while.
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
@@ -26,7 +25,7 @@ import { revivedError } from '../../core/retries/stored-error.ts'
 type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
 
 interface Waiters {
-  readonly end: Deferred<End | undefined>
+  readonly end: PromiseWithResolvers<End | undefined>
   callers: number
   /** A cancellation from the event stream. It may belong to an earlier job with this id. */
   cancelled?: End
@@ -66,7 +65,7 @@ export class JobResults {
   async of(name: string, signal: AbortSignal): Promise<unknown> {
     const id = keySegment('id', name)
     annotate({ 'messaging.message.id': name })
-    const waiters: Waiters = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
+    const waiters: Waiters = this.#waiting.get(id) ?? { end: Promise.withResolvers(), callers: 0 }
     waiters.callers += 1
     this.#waiting.set(id, waiters)
     if (waiters.callers === 1) this.#begin(id)

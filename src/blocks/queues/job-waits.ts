@@ -1,5 +1,4 @@
 import { LentSlots, type Load, type WorkWait } from '../../core/admission/work-wait.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import type { Claim } from './claims/claim.ts'
 import type { ActiveDelivery } from './delivery.ts'
@@ -9,7 +8,10 @@ import type { ActiveDelivery } from './delivery.ts'
 export class JobWaits {
   readonly slots: LentSlots
   readonly #clock: Clock
-  readonly #pauses = new WeakMap<Claim, { count: number; sinceMs: number; over: Deferred<void> }>()
+  readonly #pauses = new WeakMap<
+    Claim,
+    { count: number; sinceMs: number; over: PromiseWithResolvers<void> }
+  >()
 
   constructor(clock: Clock, load: () => Load, onChange: () => void) {
     this.#clock = clock
@@ -24,7 +26,7 @@ export class JobWaits {
   of(claim: Claim, delivery: ActiveDelivery<unknown>, mayRequeue: boolean): WorkWait {
     const begin: WorkWait['begin'] = (onDrain) => {
       const sinceMs = this.#clock.monotonicMs()
-      const pause = this.#pauses.get(claim) ?? { count: 0, sinceMs, over: createDeferred<void>() }
+      const pause = this.#pauses.get(claim) ?? { count: 0, sinceMs, over: Promise.withResolvers<void>() }
       this.#pauses.set(claim, pause)
       pause.count += 1
       const end = this.slots.lend(claim, onDrain)

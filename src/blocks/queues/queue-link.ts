@@ -204,7 +204,7 @@ export class QueueLink {
   ): Promise<number> {
     const most = options.fence === undefined ? maxTrim : this.maxAtomicJobs
     const command = { queue: this.queue, type: 'trim', state, most, ...bounds } as const
-    for (let count = 0; ; ) {
+    for (let count = 0; ;) {
       const outcome = await this.run({ commands: [command] }, options)
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
       const trimmed = reply?.type === 'trim' ? reply.ids.length : 0

@@ -466,7 +466,7 @@ async function changeJobs(
 ): Promise<ReadonlySet<string>> {
   const call = { signal: options.signal, timeoutMs: options.timeoutMs }
   const remaining = [...new Set(ids)].map((id) => keySegment('id', id))
-  for (let conflicts = 0; remaining.length > 0; ) {
+  for (let conflicts = 0; remaining.length > 0;) {
     const read = await link.jobs.get(link.queue, remaining.slice(0, link.maxAtomicJobs), call)
     const [jobs = []] = inChunks(read, (job) => job?.body.length ?? 0, { bytesMax: maxStepBytes })
     const updates = jobs.flatMap((job) => (job && change(link, job, conflicts)) ?? [])

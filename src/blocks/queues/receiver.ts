@@ -1,7 +1,6 @@
 // Implements `queue.receive`: a worker whose handler passes each job to a caller, and waits for `ack` or `nack`.
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../core/base/duration.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -42,7 +41,7 @@ export class Receiver<Payload> {
   readonly #world: World
   readonly #worker: JobWorker<Payload>
   #concurrency = 1
-  readonly #callers: Deferred<ReceivedJob<Payload>>[] = []
+  readonly #callers: PromiseWithResolvers<ReceivedJob<Payload>>[] = []
   readonly #unrequested: ReceivedJob<Payload>[] = []
 
   constructor(world: World, work: (handler: JobHandler<Payload>) => JobWorker<Payload>) {
@@ -54,7 +53,7 @@ export class Receiver<Payload> {
     const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
     const at = this.#unrequested.findIndex((job) => ActiveDelivery.isHeld(job))
     if (at >= 0) return this.#unrequested.splice(at, 1)[0]
-    const waiting = createDeferred<ReceivedJob<Payload>>()
+    const waiting = Promise.withResolvers<ReceivedJob<Payload>>()
     this.#callers.push(waiting)
     // The worker needs one slot for each waiting caller, and for each job that is not acknowledged yet.
     const wanted = this.#callers.length + this.#worker.active
@@ -77,7 +76,7 @@ export class Receiver<Payload> {
     await this.#worker[interrupt]()
   }
 
-  #removeWaiter(waiting: Deferred<ReceivedJob<Payload>>): boolean {
+  #removeWaiter(waiting: PromiseWithResolvers<ReceivedJob<Payload>>): boolean {
     const at = this.#callers.indexOf(waiting)
     if (at >= 0) this.#callers.splice(at, 1)
     return at >= 0
@@ -89,7 +88,7 @@ export class Receiver<Payload> {
   }
 
   async #handOut(job: ActiveJob<Payload>): Promise<unknown> {
-    const end = createDeferred<unknown>()
+    const end = Promise.withResolvers<unknown>()
     const endWith = async (result: unknown): Promise<void> => {
       end.resolve(result)
       await job.settled

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type App, eventually, failureOf, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { Althing } from '../althing.ts'
 import { QueueService } from './queue-service.ts'
 
@@ -272,13 +271,13 @@ describe("a user's worker on a queue with one of Althing's names", () => {
       return () => workflows.open('order', async () => 'done').result('1')
     },
     async 'mail/endings/audit'({ queues }) {
-      const [mail, heard] = [queues.open('mail'), createDeferred<string>()]
+      const [mail, heard] = [queues.open('mail'), Promise.withResolvers<string>()]
       mail.process(() => 'done')
       await mail.add(0, { onEnd: 'audit' })
       return () => (mail.onEnd('audit', ({ result }) => heard.resolve(result as string)), heard.promise)
     },
     async 'caches/users'({ raw, world, caches }) {
-      const [other, saved] = [new Althing(raw, world), createDeferred<string>()]
+      const [other, saved] = [new Althing(raw, world), Promise.withResolvers<string>()]
       const options = (save: (key: string, value: string) => unknown) =>
         ({ ttl: '1h', save, behind: true }) as const
       await other.queues.open('caches/users').pause()

@@ -1,5 +1,4 @@
 // One attempt of a protected call, with its timeout, its abort signal and an optional hedged second attempt.
-import type { Deferred } from '../../core/base/deferred.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
@@ -72,7 +71,7 @@ export class AttemptContext implements CallContext {
   }
 }
 
-type Settle<T> = Pick<Deferred<T>, 'resolve' | 'reject'>
+type Settle<T> = Pick<PromiseWithResolvers<T>, 'resolve' | 'reject'>
 
 /** Races the work against the timeout and the caller's signal. The first to finish decides the outcome. */
 class Race<T> {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CircuitBreaker, parseBreaker } from './circuit-breaker.ts'
 import { TokenBucket } from '../../core/base/token-bucket.ts'
@@ -70,8 +70,8 @@ test('a late answer from before the breaker opened says nothing about now', () =
 
 const times = fc.array(fc.integer({ min: 0, max: 500 }), { minLength: 1, maxLength: 300 })
 
-test('a sliding window never lets more through in any length of time', () => {
-  fc.assert(
+test('a sliding window never lets more through in any length of time', async () => {
+  await fc.assert(
     fc.property(times, fc.integer({ min: 1, max: 20 }), (pauses, maxCalls) => {
       const limit = new SlidingWindow(maxCalls, 1_000)
       const taken: number[] = []
@@ -86,8 +86,8 @@ test('a sliding window never lets more through in any length of time', () => {
   )
 })
 
-test('a token bucket lets its burst through, and after it no more than its rate', () => {
-  fc.assert(
+test('a token bucket lets its burst through, and after it no more than its rate', async () => {
+  await fc.assert(
     fc.property(times, fc.integer({ min: 1, max: 20 }), (pauses, maxCalls) => {
       const limit = new TokenBucket({ tokensMax: maxCalls, tokensPerMs: maxCalls / 1_000 })
       let nowMs = 0
@@ -103,8 +103,8 @@ test('a token bucket lets its burst through, and after it no more than its rate'
   )
 })
 
-test('rolling counts are what a list of all events gives, but for a tenth of the window', () => {
-  fc.assert(
+test('rolling counts are what a list of all events gives, but for a tenth of the window', async () => {
+  await fc.assert(
     fc.property(times, (pauses) => {
       const counts = new RollingCounts(1_000, ['calls'])
       const events: number[] = []

@@ -1,4 +1,3 @@
-import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError, type ErrorCode, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { isShed } from '../../core/contracts/retry-after.ts'
 import { currentOperation } from '../../core/contracts/tracing.ts'
@@ -213,7 +212,7 @@ export class PolicyCall {
 
   async #untilRoom(bulkhead: Bulkhead): Promise<void> {
     const { name, world } = this.#policy
-    const { promise: room, resolve: enter } = createDeferred<void>()
+    const { promise: room, resolve: enter } = Promise.withResolvers<void>()
     const leave = bulkhead.queue(enter)
     const waitMs = Math.min(bulkhead.waitMs, this.#leftMs())
     if (leave !== undefined) await settledWithin(world, untilAborted(room, this.#signal), waitMs)

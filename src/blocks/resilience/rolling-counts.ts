@@ -34,7 +34,7 @@ export class RollingCounts<Kind extends string> {
     this.#slotAt(nowMs)
     let number = this.#newest
     // Each future slot reuses the place of the oldest one, whose events then leave the window.
-    for (let gone = 0; gone < amount && number < this.#newest + slotCount; ) {
+    for (let gone = 0; gone < amount && number < this.#newest + slotCount;) {
       number += 1
       gone += this.#slots[number % slotCount]?.[kind] ?? 0
     }

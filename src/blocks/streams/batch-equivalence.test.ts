@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -212,7 +212,7 @@ async function runJob(althing: Althing, given: Case, names: readonly string[]): 
     onError: { deadLetter: topics.open<DeadLetter>('dead') },
     ...(mode === 'batch' && { until: 'end' }),
   })
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     await Promise.race([job.done.then(() => pause(world, 1)), pause(world, 300)])
     const view = await JobView.read(althing.raw, 'job', {})
     isOver = instancesOf(view.job.stages).every(
@@ -267,7 +267,7 @@ test.each([
 ])('%j give the results of a batch computation, over disorder, partitions, skew and kills', async (names) => {
   const numRuns = effort(2, 40)
   await fc.assert(
-    fc.asyncProperty(cases, (given) => check(given, names)),
+    fc.property(cases, (given) => check(given, names)),
     { numRuns, endOnFailure: true },
   )
 })

@@ -1,5 +1,5 @@
 import * as api from '@opentelemetry/api'
-import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base'
+import { TracerProvider } from '@opentelemetry/sdk-trace'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { traceHeaders } from '../../core/contracts/trace-context.ts'
 import { annotate, currentTrace, traceOperation } from '../../core/contracts/tracing.ts'
@@ -95,7 +95,7 @@ test.each([
 
 // spring-cloud-sleuth#2001
 test("tracestate and baggage travel on with the program's own SDK too", () => {
-  api.trace.setGlobalTracerProvider(new BasicTracerProvider())
+  api.trace.setGlobalTracerProvider(new TracerProvider())
   const bridge = new OpenTelemetryBridge(api, { monotonicMs: () => 0, wallMs: () => 0 })
   bridge.start()
   const remote = {

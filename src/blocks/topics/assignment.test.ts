@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { assign, assignments } from './assignment.ts'
 
@@ -11,8 +11,8 @@ test('range gives neighbours, and round-robin deals them out', () => {
   expect(assign('round-robin', ['a', 'b', 'c'], 7).join('')).toBe('abcabca')
 })
 
-test.each(assignments)('%s gives each partition to a member, in even shares', (strategy) => {
-  fc.assert(
+test.each(assignments)('%s gives each partition to a member, in even shares', async (strategy) => {
+  await fc.assert(
     fc.property(members, members, partitions, (before, now, count) => {
       const owners = assign(strategy, now, count, assign(strategy, before, count))
       const shares = now.map((member) => shareOf(owners, member))
@@ -22,8 +22,8 @@ test.each(assignments)('%s gives each partition to a member, in even shares', (s
   )
 })
 
-test('sticky moves only what a new member gets, or what a leaving one had', () => {
-  fc.assert(
+test('sticky moves only what a new member gets, or what a leaving one had', async () => {
+  await fc.assert(
     fc.property(members, partitions, (old, count) => {
       const before = assign('round-robin', old.toReversed(), count)
       const joined = assign('sticky', [...old, 'new'], count, before)

@@ -1,7 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { covering } from '../../../test/levels/level.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { TxnRequest } from '../../core/contracts/store.ts'
 import type { TracedOperation } from '../../core/contracts/tracing.ts'
@@ -193,7 +192,7 @@ describe('members', () => {
     withTopics(async (topics, { world }, bed) => {
       const orders = topics.open<number>('orders', { partitions: 2 })
       await fill(orders, 0, 2, 2)
-      const release = createDeferred<void>()
+      const release = Promise.withResolvers<void>()
       let cutOff: GroupMessage<number>[] = []
       bed.spawn('other', async (app) => {
         cutOff = collect(

@@ -5,7 +5,6 @@ import { assertKnownOptions, callNames, callOptions } from '../../core/contracts
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -52,8 +51,8 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   readonly #feed: Feed<GroupMessage<Data>>
   readonly #handlers: OwnedParts<Data>['feed'] | undefined
   readonly #leaving = sharedAbortController()
-  readonly #ready = createDeferred<void>()
-  #nextSettled = createDeferred<void>()
+  readonly #ready = Promise.withResolvers<void>()
+  #nextSettled = Promise.withResolvers<void>()
   #member: GroupMember<Data> | undefined
   #hasLoop: boolean
   #failure: unknown
@@ -266,7 +265,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
       onSuccess()
       this.#ready.resolve()
       this.#nextSettled.resolve()
-      this.#nextSettled = createDeferred()
+      this.#nextSettled = Promise.withResolvers()
     }
     this.#member = new GroupMember({
       ...this.#parts,

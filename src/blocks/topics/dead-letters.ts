@@ -61,7 +61,7 @@ export class DeadLetters {
   async resolveAll(action: Action, only: string | undefined, call: CallOptions): Promise<string[]> {
     if (only !== undefined) return (await this.resolve(action, only, call)) ? [only] : []
     const ids: string[] = []
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const page = (await this.list(100, after, call)).map(idOf)
       if (page.length === 0) return ids
       for (const id of page) if (await this.resolve(action, id, call)) ids.push(id)

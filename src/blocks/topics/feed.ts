@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { hasOwnContext } from '../../core/base/async-context.ts'
 import { currentOperation, enterOperation, type Operation } from '../../core/contracts/tracing.ts'
@@ -32,7 +31,7 @@ export class Feed<Message> {
   #inProgress: Source<Message> | undefined
   #yieldAtMs = 0
   #leaveSpan: (() => void) | undefined
-  #wake: Deferred<void> | undefined
+  #wake: PromiseWithResolvers<void> | undefined
   #end: { error: unknown } | undefined
 
   /** `close` is awaited before the loop ends, however it does. */
@@ -100,7 +99,7 @@ export class Feed<Message> {
       const result = this.#tryTake(take)
       if (result !== undefined) return result
       if (this.#end !== undefined) break
-      this.#wake ??= createDeferred()
+      this.#wake ??= Promise.withResolvers()
       await this.#wake.promise
       this.#wake = undefined
     }

@@ -1,6 +1,5 @@
 import type { ConsumerParts } from './consumer.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import { isAbsent, kvsOf, putJson, writtenAt } from '../../core/block/key-operations.ts'
@@ -44,7 +43,7 @@ export class GroupMember<Data> {
   /** Fires with the reason why the membership ends. */
   readonly #ended: LinkedSignal
   #topic: TopicSettings
-  #changed = createDeferred<void>()
+  #changed = Promise.withResolvers<void>()
   #planned: readonly number[] | undefined
 
   constructor(parts: MemberParts<Data>) {
@@ -73,7 +72,7 @@ export class GroupMember<Data> {
       await throughOutages(world, signal, () => this.#join())
       this.#watch()
       while (!signal.aborted) {
-        this.#changed = createDeferred()
+        this.#changed = Promise.withResolvers()
         await throughOutages(world, signal, () => this.#reconcile())
         if (this.isSettled) this.#parts.onSettled()
         await this.#changed.promise

@@ -85,7 +85,7 @@ export class MessageHandlers<Data> {
   /** Handles a partition's messages in turn. An early return leaves it busy, so none overtakes an unfinished one. */
   async #serve(owned: Owned): Promise<void> {
     const { world, leaving } = this.#parts
-    for (let yieldAtMs = 0; ; ) {
+    for (let yieldAtMs = 0; ;) {
       if (world.clock.monotonicMs() >= yieldAtMs) {
         await new Promise<void>((resolve) => world.timers.immediate(resolve))
         yieldAtMs = world.clock.monotonicMs() + yieldEveryMs

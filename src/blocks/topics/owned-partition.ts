@@ -1,5 +1,4 @@
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { diverged } from '../../core/block/pairing.ts'
@@ -64,7 +63,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   #failedAt = Infinity
   #seekOffset: number | undefined
   #commitTimer: Timer | undefined
-  #idle: Deferred<void> | undefined
+  #idle: PromiseWithResolvers<void> | undefined
   #workEnded: Promise<void> | undefined
   #leaving: Promise<boolean> | undefined
   /** Whether the application may no longer commit. The ownership itself ends later, once its last writes are done. */
@@ -394,7 +393,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#reader.stop()
     this.#stopping.abort()
     if (this.#isBusy) {
-      this.#idle = createDeferred()
+      this.#idle = Promise.withResolvers()
       this.#workEnded = this.#awaitWork(this.#idle.promise)
       await this.#workEnded
     }

@@ -1,5 +1,4 @@
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -68,7 +67,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   #indexInChunk = 0
   #next: number
   #failure: { readonly error: unknown } | undefined
-  #room: Deferred<void> | undefined
+  #room: PromiseWithResolvers<void> | undefined
   #isStopped = false
   #hasReadAll = false
   #lastTaken: Anchor | undefined
@@ -182,7 +181,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       }
       while (this.#chunks.length > 1 && !this.#isStopped) {
         const pausedMs = world.clock.monotonicMs()
-        this.#room = createDeferred()
+        this.#room = Promise.withResolvers()
         await this.#room.promise
         // A failover may have gone unnoticed meanwhile. Any other value makes the next read check the position.
         if (world.clock.monotonicMs() - pausedMs > busyWaitMs) this.#continuity &&= 'paused'

@@ -2,7 +2,6 @@ import { OverloadDetector } from '../../core/admission/overload-detector.ts'
 import { overloaded } from '../../core/admission/overloaded.ts'
 import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type Log, logLimits, type TopicSettings } from '../../core/contracts/log.ts'
 import type { Store } from '../../core/contracts/store.ts'
@@ -75,7 +74,7 @@ export class Producer {
   #maxBatchBytes: number = logLimits.maxBatchBytes
   /** The partition that keyless messages currently go to, and how many bytes have gone there. */
   readonly #sticky: { turn: number; partition: number; bytes: number }
-  #flushed: Deferred<void> | undefined
+  #flushed: PromiseWithResolvers<void> | undefined
 
   constructor(parts: ProducerParts) {
     this.#parts = parts
@@ -107,7 +106,7 @@ export class Producer {
   /** Resolves when nothing is queued or in flight. */
   async flush(): Promise<void> {
     if (this.#unrouted === undefined && this.#queues.size === 0) return
-    this.#flushed ??= createDeferred()
+    this.#flushed ??= Promise.withResolvers()
     await this.#flushed.promise
   }
 

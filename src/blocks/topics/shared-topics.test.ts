@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decorated } from '../../core/base/decorated.ts'
 import type { Log } from '../../core/contracts/log.ts'
@@ -65,17 +65,19 @@ test('an event stream stays whole when partitions are added', () =>
     }
   }))
 
-test('keys and bytes convert both ways without loss, even text that looks like a binary key', () => {
+test('keys and bytes convert both ways without loss, even text that looks like a binary key', async () => {
   const tails = fc.string({ unit: fc.constantFrom('41', 'c8', 'C8', 'efbfbd30786338', '梨'), maxLength: 3 })
   const texts = fc.oneof(
     tails,
     tails.map((tail) => `\uFFFD0x${tail}`),
   )
-  fc.assert(fc.property(texts, (key) => keyFromBytes(keyToBytes(key)) === key))
+  await fc.assert(fc.property(texts, (key) => keyFromBytes(keyToBytes(key)) === key))
   const anyBytes = fc.oneof(
     fc.uint8Array(),
     texts.map((text) => Buffer.from(text)),
   )
-  fc.assert(fc.property(anyBytes, (bytes) => Buffer.compare(keyToBytes(keyFromBytes(bytes)), bytes) === 0))
+  await fc.assert(
+    fc.property(anyBytes, (bytes) => Buffer.compare(keyToBytes(keyFromBytes(bytes)), bytes) === 0),
+  )
   expect([Buffer.from('梨\uFFFD'), Buffer.of(0, 200)].map(keyFromBytes)).toEqual(['梨\uFFFD', '\uFFFD0x00c8'])
 })

@@ -52,9 +52,7 @@ export interface TopicOptions<Data> extends TopicConfiguration {
 
 /** Assigns messages to partitions: by key hash, in turn, or with your own function. */
 export type Partitioner<Data> =
-  | 'key'
-  | 'round-robin'
-  | ((message: NewTopicMessage<Data>, partitions: number) => number)
+  'key' | 'round-robin' | ((message: NewTopicMessage<Data>, partitions: number) => number)
 
 /** The key, headers and partition of a message to publish. */
 export interface TopicMessageOptions {
@@ -139,10 +137,7 @@ export interface TimePosition {
 
 /** A position in a topic: its start, its end, a time, or offsets by partition such as `{ 0: 17, 3: 4 }`. */
 export type TopicPosition =
-  | 'start'
-  | 'end'
-  | TimePosition
-  | { readonly offsets: Readonly<Record<number, number>> }
+  'start' | 'end' | TimePosition | { readonly offsets: Readonly<Record<number, number>> }
 
 /** For an undecodable or invalid message, `'fail'` (default) throws `corrupt`, and `'skip'` logs and skips it. */
 export type Unreadable = 'fail' | 'skip'

@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -15,9 +14,9 @@ const maxWaiters = 10_000
 /** Lends each writer to one transaction at a time. Further transactions wait in order. */
 export class WriterPool<Writer extends PooledWriter> {
   readonly #idle: Writer[] = []
-  readonly #waiters = new Set<Deferred<void>>()
+  readonly #waiters = new Set<PromiseWithResolvers<void>>()
   #lent = 0
-  #returned: Deferred<void> | undefined
+  #returned: PromiseWithResolvers<void> | undefined
 
   /** Runs `work` with an idle writer, or with a new one from `open`. Unusable writers are closed on the way. */
   async use<T>(
@@ -40,7 +39,7 @@ export class WriterPool<Writer extends PooledWriter> {
 
   /** Waits for the running transactions, and closes all writers. */
   async close(): Promise<void> {
-    this.#returned = createDeferred()
+    this.#returned = Promise.withResolvers()
     if (this.#lent > 0) await this.#returned.promise
     await Promise.all(this.#idle.splice(0).map((writer) => writer.close()))
   }
@@ -52,7 +51,7 @@ export class WriterPool<Writer extends PooledWriter> {
         `${maxWaiters} transactions are already waiting to commit; await some before starting more`,
         { limit: maxWaiters },
       )
-    const turn = createDeferred<void>()
+    const turn = Promise.withResolvers<void>()
     this.#waiters.add(turn)
     try {
       await untilAborted(turn.promise, signal)

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { open } from '../althing.ts'
 
 async function opened() {
@@ -10,7 +9,11 @@ async function opened() {
 }
 
 test('a call after a timer, beside a running step, is no nested call, and a replay waits for it', async () => {
-  const [workflows, begun, late] = [await opened(), createDeferred<void>(), createDeferred<void>()]
+  const [workflows, begun, late] = [
+    await opened(),
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+  ]
   let lateRuns = 0
   const runs = workflows.open('run', async (workflow) => {
     const work = async ({ attempt }: { attempt: number }) => {
@@ -43,7 +46,7 @@ test('a replay waits for a call after a timer', async () => {
 })
 
 test('a nested call names its own step, whatever runs beside it', async () => {
-  const [workflows, never] = [await opened(), createDeferred<void>()]
+  const [workflows, never] = [await opened(), Promise.withResolvers<void>()]
   const runs = workflows.open('run', (workflow) =>
     Promise.all([
       workflow.step('beside', () => never.promise),

@@ -1,6 +1,5 @@
 // What a run leaves behind is erased with it, or listed.
 import { describe, expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { putJson } from '../../core/block/key-operations.ts'
 import { type App, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
@@ -74,7 +73,7 @@ describe('a signal from a SQL transaction that comes too late is listed', () => 
 
 test('a first step is listed if its run is terminated before its start is stored', () =>
   simulate(async (app) => {
-    const [begun, stopped] = [createDeferred<void>(), createDeferred<void>()]
+    const [begun, stopped] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const charge = () => (begun.resolve(), stopped.promise)
     const orders = opened(app).workflows.open('order', (workflow) => workflow.step('charge', charge))
     await sleep(app.world, 1_000)

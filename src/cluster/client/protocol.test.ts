@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -26,8 +26,8 @@ const whole = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
 const decoders = [decodeHello, decodeWelcome, decodeRequest, decodeReply]
 
 describe('frames of the protocol', () => {
-  test('hello, welcome, request and reply come back as they were', () => {
-    fc.assert(
+  test('hello, welcome, request and reply come back as they were', async () => {
+    await fc.assert(
       fc.property(fc.string(), whole, fc.array(fc.tuple(whole, fc.string())), (name, number, pairs) => {
         for (const kind of ['client', 'peer'] as const) {
           const hello = { kind, clusterId: name, from: number }
@@ -55,7 +55,7 @@ describe('frames of the protocol', () => {
     expect(timeoutMs).toBe(2 ** 32 - 1)
   })
 
-  test('random and damaged bytes are corrupt or of an incompatible peer, and nothing else', () => {
+  test('random and damaged bytes are corrupt or of an incompatible peer, and nothing else', async () => {
     const valid = [
       encodeHello({ kind: 'peer', clusterId: 'c', from: 2 }),
       encodeWelcome({ clusterId: 'c', nodeId: 1, members: [{ id: 1, address: 'a:1' }], leader: 1 }),
@@ -67,7 +67,7 @@ describe('frames of the protocol', () => {
       copy[at % copy.length] = byte
       return copy
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 50 }), damaged), (frame) => {
         for (const decode of decoders) {
           try {
@@ -90,9 +90,9 @@ describe('frames of the protocol', () => {
 })
 
 describe('watch requests', () => {
-  test('come back as they were', () => {
+  test('come back as they were', async () => {
     const key = fc.uint8Array({ maxLength: 8 }).map((bytes) => Buffer.from(bytes).toString('latin1'))
-    fc.assert(
+    await fc.assert(
       fc.property(
         key,
         fc.option(key),
@@ -197,8 +197,8 @@ describe('watch batches in parts', () => {
 })
 
 describe('command stamps', () => {
-  test('acknowledge exactly what was settled without a gap', () => {
-    fc.assert(
+  test('acknowledge exactly what was settled without a gap', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(30), { maxLength: 60 }), (choices) => {
         const stamps = new CommandStamps(7)
         const open: OutstandingStamp[] = []

@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { dialStaggered, staggerMs } from './staggered-dial.ts'
 
 class Dials {
   readonly begun: { readonly candidate: string; readonly atMs: number }[] = []
-  readonly #answers = new Map<string, Deferred<string>>()
+  readonly #answers = new Map<string, PromiseWithResolvers<string>>()
   readonly #nowMs: () => number
 
   constructor(nowMs: () => number) {
@@ -18,8 +17,8 @@ class Dials {
     return this.answer(candidate).promise
   }
 
-  answer(candidate: string): Deferred<string> {
-    const answer = this.#answers.get(candidate) ?? createDeferred<string>()
+  answer(candidate: string): PromiseWithResolvers<string> {
+    const answer = this.#answers.get(candidate) ?? Promise.withResolvers<string>()
     this.#answers.set(candidate, answer)
     return answer
   }

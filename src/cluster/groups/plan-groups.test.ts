@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type GroupDescriptor, isSettled, released } from './group-descriptor.ts'
 import { maxMovesPerNode, type Place, placeGroup, planGroups } from './plan-groups.ts'
@@ -194,8 +194,8 @@ function atRest(groups: readonly GroupDescriptor[], on: readonly Place[]): Group
 }
 
 describe('balance', () => {
-  test('each sharded store is even by itself, and all groups together, at every size', () => {
-    fc.assert(
+  test('each sharded store is even by itself, and all groups together, at every size', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 3 }),
         fc.array(fc.integer({ min: 3, max: 12 }), { minLength: 1, maxLength: 3 }),
@@ -286,9 +286,9 @@ describe('regions and zones', () => {
     expect(planGroups(groups, without)).toEqual([])
   })
 
-  test('planning comes to rest wherever the members stand, with copies as far apart as can be', () => {
+  test('planning comes to rest wherever the members stand, with copies as far apart as can be', async () => {
     const text = fc.tuple(fc.constantFrom('eu', 'us', 'asia', 'af'), fc.constantFrom('a', 'b'))
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(text, { minLength: 3, maxLength: 10 }),
         fc.option(fc.constant('us'), { nil: undefined }),

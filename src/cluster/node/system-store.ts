@@ -109,7 +109,7 @@ function noReply(): AlthingError {
 export function allUnder({ model }: { readonly model: AppliedKeys }, prefix: string): KeyValue[] {
   const { end } = prefixRange(prefix)
   let all: KeyValue[] = []
-  for (let key = prefix; ; ) {
+  for (let key = prefix; ;) {
     const { kvs, more } = model.range({ key, end })
     all = all.concat(kvs)
     if (!more || kvs.length === 0) return all

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { EntryKind } from '../../protocols/raft/types.ts'
 import { decodeEntry, encodedEntryBytes, encodeEntry, entryHeaderBytes } from './entry-codec.ts'
@@ -10,8 +10,8 @@ const entry = fc.record({
   data: fc.uint8Array({ maxLength: 50 }),
 })
 
-test('an entry comes back as it was, its data as a view', () => {
-  fc.assert(
+test('an entry comes back as it was, its data as a view', async () => {
+  await fc.assert(
     fc.property(entry, (original) => {
       const bytes = encodeEntry(original)
       expect(bytes.byteLength).toBe(encodedEntryBytes(original))
@@ -22,9 +22,9 @@ test('an entry comes back as it was, its data as a view', () => {
   )
 })
 
-test('random bytes are an entry that encodes to the same bytes, or corrupt', () => {
+test('random bytes are an entry that encodes to the same bytes, or corrupt', async () => {
   const noise = fc.tuple(fc.integer({ min: 0, max: 4 }), fc.uint8Array({ maxLength: 40 }))
-  fc.assert(
+  await fc.assert(
     fc.property(noise, ([kind, rest]) => {
       const bytes = Uint8Array.from([kind, ...rest])
       try {

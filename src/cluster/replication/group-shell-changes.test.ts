@@ -6,8 +6,7 @@ import { type Bench, lead, settle, winElection, withGroup, withMember } from './
 import { MemoryStorage } from '../storage/memory-storage.ts'
 
 type Answer =
-  | { readonly code: string; readonly outcome: string | undefined; readonly reason: unknown }
-  | 'done'
+  { readonly code: string; readonly outcome: string | undefined; readonly reason: unknown } | 'done'
 
 function answerOf(error: AlthingError | undefined): Answer {
   if (error === undefined) return 'done'

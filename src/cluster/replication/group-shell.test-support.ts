@@ -1,6 +1,5 @@
 import { expect } from 'vitest'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Entry, Message } from '../../protocols/raft/types.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
@@ -14,10 +13,10 @@ import type { GroupShellOptions } from './group-shell-options.ts'
 /** A storage whose writes end when the test says so. */
 export class GatedStorage implements RaftStorage {
   readonly #inner: RaftStorage = new MemoryStorage()
-  readonly writes: { readonly entries: readonly Entry[]; readonly done: Deferred<void> }[] = []
+  readonly writes: { readonly entries: readonly Entry[]; readonly done: PromiseWithResolvers<void> }[] = []
 
   async append({ entries }: Parameters<RaftStorage['append']>[0]): Promise<void> {
-    const done = createDeferred<void>()
+    const done = Promise.withResolvers<void>()
     this.writes.push({ entries, done })
     await done.promise
   }

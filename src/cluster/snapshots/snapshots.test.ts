@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { openLoneGroup } from '../storage/lone-group.test-support.ts'
 import { MemoryStorage } from '../storage/memory-storage.ts'
@@ -58,7 +58,7 @@ function bytes(length: number): Buffer {
 describe('a snapshot', () => {
   test('comes back whole, whatever the sizes of chunks and blocks', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 8 }),
         fc.integer({ min: 1, max: 40 }),
         async (chunks, blockBytes) => {

@@ -34,7 +34,7 @@ export class SnapshotFileWriter {
   }
 
   async add(chunk: Uint8Array): Promise<void> {
-    for (let at = 0; at < chunk.byteLength; ) {
+    for (let at = 0; at < chunk.byteLength;) {
       // A full block is known not to be the last only once more data follows.
       if (this.#filled === this.#block.length) await this.#flush(false)
       const length = Math.min(chunk.byteLength - at, this.#block.length - this.#filled)

@@ -58,7 +58,7 @@ export class KeyDirectory {
     directory.isConverted = isConverted
     for (let part = 0; part < parts; part++) {
       const [name, seed] = directory.#partNameAndSeed(part)
-      for (const reader = readerOf(checked(index.get(name), seed)); !reader.isAtEnd; ) {
+      for (const reader = readerOf(checked(index.get(name), seed)); !reader.isAtEnd;) {
         const firstKey = reader.byteString()
         const keyCount = reader.uint()
         const address = reader.uint()
@@ -96,7 +96,7 @@ export class KeyDirectory {
     )
       return last
     let low = 0
-    for (let high = firstKeys.length; low < high; ) {
+    for (let high = firstKeys.length; low < high;) {
       const middle = (low + high) >>> 1
       if ((firstKeys[middle] as ByteString) > key) high = middle
       else low = middle + 1

@@ -61,7 +61,7 @@ export class KeyList {
   #firstFrom(key: ByteString, minDifference: 0 | 1): number {
     const { record } = this
     let low = 0
-    for (let high = this.count, lowShared = 0, highShared = 0; low < high; ) {
+    for (let high = this.count, lowShared = 0, highShared = 0; low < high;) {
       const middle = (low + high) >>> 1
       const start = this.#offset(middle)
       const length = this.#offset(middle + 1) - start

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
 import { ReadAhead } from './read-ahead.ts'
@@ -16,7 +15,7 @@ function setUp() {
   const readAhead = new ReadAhead({
     timers: { immediate: (turn) => void turns.push(turn) },
     decode: ({ data }) => decodeCommand(data),
-    prefetch: (keys) => reads[reads.push({ keys, ...createDeferred<void>() }) - 1]?.promise,
+    prefetch: (keys) => reads[reads.push({ keys, ...Promise.withResolvers<void>() }) - 1]?.promise,
   })
   return { turns, reads, readAhead }
 }

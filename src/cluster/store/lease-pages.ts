@@ -67,7 +67,7 @@ export async function allLeases(
   const sortedIds = fewLeases(ids)
   const last = sortedIds?.at(-1) ?? Infinity
   const all: LeaseStatus[] = []
-  for (let after = (sortedIds?.[0] ?? 1) - 1; after < last; ) {
+  for (let after = (sortedIds?.[0] ?? 1) - 1; after < last;) {
     const { leases, more } = await page({ after, limit: sortedIds && Math.min(maxLeases, last - after) })
     for (const status of leases) all.push(status)
     if (!more) break

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Configuration, EntryKind, Message } from '../../protocols/raft/types.ts'
 import { decodeFrame, encodeFrame, type GroupMessage, messageBytes, type PeerFrame } from './message-codec.ts'
@@ -118,8 +118,8 @@ const frame: fc.Arbitrary<PeerFrame> = fc
   .array(groupMessage, { maxLength: 5 })
   .map((messages) => ({ from, to, messages }))
 
-test('the messages of a frame come back as they were', () => {
-  fc.assert(
+test('the messages of a frame come back as they were', async () => {
+  await fc.assert(
     fc.property(frame, (original) => {
       expect(plain(decodeFrame(encodeFrame(original)))).toEqual(plain(original))
     }),
@@ -127,8 +127,8 @@ test('the messages of a frame come back as they were', () => {
   )
 })
 
-test('a message is never larger than was reckoned', () => {
-  fc.assert(
+test('a message is never larger than was reckoned', async () => {
+  await fc.assert(
     fc.property(groupMessage, (item) => {
       const alone = encodeFrame({ from, to, messages: [item] }).byteLength
       expect(alone - encodeFrame({ from, to, messages: [] }).byteLength).toBeLessThanOrEqual(
@@ -139,8 +139,8 @@ test('a message is never larger than was reckoned', () => {
   )
 })
 
-test('random bytes are refused as corrupt', () => {
-  fc.assert(
+test('random bytes are refused as corrupt', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (noise) => {
       expect(() => decodeFrame(noise)).toThrow(expect.objectContaining({ code: 'corrupt' }))
     }),
@@ -148,8 +148,8 @@ test('random bytes are refused as corrupt', () => {
   )
 })
 
-test('a frame with one byte changed, or cut short, is another frame or corrupt', () => {
-  fc.assert(
+test('a frame with one byte changed, or cut short, is another frame or corrupt', async () => {
+  await fc.assert(
     fc.property(
       frame,
       fc.nat(),

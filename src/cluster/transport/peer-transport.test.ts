@@ -133,7 +133,7 @@ async function chat(
   id: number,
   ms: number,
 ): Promise<void> {
-  for (const endMs = simulation.nowMs + ms; simulation.nowMs < endMs; ) {
+  for (const endMs = simulation.nowMs + ms; simulation.nowMs < endMs;) {
     first.send(question(1, 2, id))
     second.send(question(2, 1, id))
     await simulation.runUntil(simulation.nowMs + 100)

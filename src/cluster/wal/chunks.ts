@@ -1,4 +1,3 @@
-import type { Deferred } from '../../core/base/deferred.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import { type Item, itemBytes } from './items.ts'
 
@@ -7,7 +6,7 @@ export interface Chunk {
   readonly group: GroupId
   readonly items: readonly Item[]
   readonly bytes: number
-  readonly done?: Deferred<void>
+  readonly done?: PromiseWithResolvers<void>
 }
 
 /** Splits items into chunks of at most `maxBytes`. A larger item gets a chunk of its own. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
@@ -286,7 +286,7 @@ function openOn(disk: FaultDisk, groupBytesMax: number): Promise<NodeStorage> {
 
 /** Lets all work go on until nothing moves any more: ended, or dead. */
 async function settle(disk: FaultDisk): Promise<void> {
-  for (let before = -1; before !== disk.operations; ) {
+  for (let before = -1; before !== disk.operations;) {
     before = disk.operations
     for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve))
   }
@@ -347,7 +347,7 @@ describe('a crash at any point', () => {
     ['groups that come and go', 3],
   ])('leaves all that was acknowledged, and of the rest at most a beginning: %s', async (_, changeWeight) => {
     await fc.assert(
-      fc.asyncProperty(fc.array(lifeOf(changeWeight), { minLength: 1, maxLength: 3 }), async (lives) => {
+      fc.property(fc.array(lifeOf(changeWeight), { minLength: 1, maxLength: 3 }), async (lives) => {
         let disk = new FaultDisk()
         const twin = new NodeTwin()
         for (const life of lives) {

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import type { Entry } from '../../protocols/raft/types.ts'
@@ -210,7 +210,7 @@ describe('random bytes', () => {
     const files = await filesWith(2, 40)
     const path = 'node/wal-0000000001.log'
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 3000 }), fc.nat(4096), async (noise, at) => {
+      fc.property(fc.uint8Array({ maxLength: 3000 }), fc.nat(4096), async (noise, at) => {
         const bytes = Buffer.from(files.get(path) as Buffer)
         bytes.set(noise.subarray(0, bytes.length - at), at)
         const result = await open(new FaultDisk(new Map(files).set(path, bytes))).then(
@@ -223,8 +223,8 @@ describe('random bytes', () => {
     )
   })
 
-  test('as the payload of a record are read, or refused as corrupt or too new', () => {
-    fc.assert(
+  test('as the payload of a record are read, or refused as corrupt or too new', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         try {
           const items = readItems(Buffer.from(noise))

@@ -279,7 +279,7 @@ async function keepCopy(disk: Disk, directory: string, path: string, bytes: Buff
 async function overwriteWithZeros(file: DiskFile, from: number, to: number): Promise<void> {
   const step = 1024 * 1024
   const headerEnd = Math.min(from + recordHeaderBytes, to)
-  for (let end = to; end > headerEnd; ) {
+  for (let end = to; end > headerEnd;) {
     const start = Math.max(headerEnd, end - step)
     await file.writeDurably(start, [Buffer.alloc(end - start)])
     end = start

@@ -8,7 +8,6 @@
 // Two offsets describe a segment's unused space. Disk blocks are allocated up to `filledTo`, which makes syncs faster.
 // The header's `mark` promises that only zeros follow it, so recovery reads no further.
 import { assert } from '../../core/base/assert.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { type Disk, maxFrameBytes } from '../../core/contracts/world.ts'
 import type { Entry, HardState, LogPosition } from '../../protocols/raft/types.ts'
 import type { GroupBeginning } from '../storage/group-beginning.ts'
@@ -230,7 +229,7 @@ export class WriteAheadLog {
       return this.#dependencies.latch.check()
     }
     // Chunks are written in order, so the call is done when its last chunk is.
-    const done = createDeferred<void>()
+    const done = Promise.withResolvers<void>()
     for (const chunk of chunks) this.#queue.push(chunk === last ? { ...chunk, done } : chunk)
     // Start in a microtask, so that all of the caller's synchronous appends share one write.
     this.#writing ??= Promise.resolve().then(() => this.#writeAll())

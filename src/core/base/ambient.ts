@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
- * An `AsyncLocalStorage` that is enabled only while it is needed. Before Node.js 24, an enabled one slows every
+ * An `AsyncLocalStorage` that is enabled only while it is needed. Without context frames, an enabled one slows every
  * promise. A released value can reappear in old timers and sockets, so readers must check that it is still valid.
  */
 export class Ambient<Value> {

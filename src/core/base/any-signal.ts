@@ -1,5 +1,5 @@
-// Replaces `AbortSignal.any`, which has two faults on Node.js 20. A source from `AbortSignal.timeout` can be
-// garbage-collected, and then never fires. And a long-lived source leaks memory for every signal derived from it.
+// Replaces `AbortSignal.any`, whose signals stay linked to a long-lived source until a garbage collection. These are
+// released as soon as their work ends.
 import { sharedAbortController } from './shared-abort.ts'
 
 type Sources = readonly (AbortSignal | undefined)[]

@@ -10,7 +10,7 @@ export type AsyncContext = <T>(work: () => T) => T
 
 const resourceOptions = { requireManualDestroy: true }
 const empty = emptyResource()
-/** True if contexts are immutable frames, as they are by default from Node.js 24 on. */
+/** True if contexts are immutable frames, as in Node.js unless `--no-async-context-frame` is set. */
 const hasFrames =
   !('_propagate' in AsyncLocalStorage.prototype) &&
   Object.getOwnPropertySymbols(empty).some(({ description }) => description === 'context_frame')
@@ -45,7 +45,7 @@ export function hasOwnContext(): boolean {
   return hasFrames || executionAsyncResource() instanceof Promise
 }
 
-/** Before Node.js 24, `run` and `enterWith` write to the current resource. So the work gets a copy. */
+/** Without frames, `run` and `enterWith` write to the current resource. So the work gets a copy. */
 function runIn<T>(resource: AsyncResource, work: () => T): T {
   return (hasFrames ? resource : resource.runInAsyncScope(newResource)).runInAsyncScope(work)
 }

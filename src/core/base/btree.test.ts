@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { BTree } from './btree.ts'
 
@@ -49,8 +49,8 @@ const step = fc.oneof(
 )
 
 describe('BTree', () => {
-  test('holds the same entries as a sorted array after random changes, and so does every clone', () => {
-    fc.assert(
+  test('holds the same entries as a sorted array after random changes, and so does every clone', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), key, key, (steps, from, end) => {
         const tree = new BTree<number, number>()
         const twin = new SortedPairs()

@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { exactJson, freezeIfPlain, isPlainJson, parseExactJson } from './exact-json.ts'
 
-test('without a bigint, internal records are written and read as by older releases', () => {
+test('without a bigint, internal records are written and read as by older releases', async () => {
   const any = fc.anything({
     withBoxedValues: true,
     withDate: true,
@@ -12,7 +12,7 @@ test('without a bigint, internal records are written and read as by older releas
     withSparseArray: true,
     withNullPrototype: true,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(any, (part) => {
       const value = [part, 1e18]
       const text = JSON.stringify(value)
@@ -32,9 +32,9 @@ test.each([
   expect(parseExactJson(text, dialect)).toEqual([1e18, 10n ** 18n])
 })
 
-test('internal records keep bigints of any size apart from numbers', () => {
+test('internal records keep bigints of any size apart from numbers', async () => {
   const part = fc.oneof(fc.bigInt(), fc.bigInt(-9n, 9n), fc.integer(), fc.string(), fc.constant('1\t'))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(part, fc.array(part)), (value) => {
       expect(parseExactJson(exactJson(value))).toEqual(value)
     }),
@@ -44,10 +44,10 @@ test('internal records keep bigints of any size apart from numbers', () => {
   expect(parseExactJson('[1\t,1e300]', 'shared')).toEqual([1, 1e300])
 })
 
-test('the lossless dialect gives back numbers and collections that JSON lacks', () => {
+test('the lossless dialect gives back numbers and collections that JSON lacks', async () => {
   const text = fc.constantFrom('build', '0', '\0n1', '\0c1', 'null\t', '{}\t', '{')
   const values = [text, fc.constantFrom(null, 1, 1e18, 5n, Number.NaN, Infinity, -Infinity)]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything({ key: text, values, withMap: true, withSet: true }), (value) => {
       expect(parseExactJson(exactJson(value, 'lossless'), 'lossless')).toEqual(value)
     }),
@@ -74,11 +74,11 @@ test('a collection with a cycle is reported as lost, and the rest is written', (
   expect(seen.at(-1)).toBe('lost.peers')
 })
 
-test('freezing accepts exactly the plain values, and reaches all their parts', () => {
+test('freezing accepts exactly the plain values, and reaches all their parts', async () => {
   const isFrozen = (value: unknown): boolean =>
     typeof value !== 'object' || (Object.isFrozen(value) && Object.values(value ?? {}).every(isFrozen))
   const anything = fc.anything({ withBigInt: true, withDate: true, withMap: true, withSparseArray: true })
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (value) => {
       const isPlain = isPlainJson([value])
       expect([freezeIfPlain(Object.freeze([value])), freezeIfPlain([value])]).toEqual([isPlain, isPlain])

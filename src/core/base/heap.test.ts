@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Heap } from './heap.ts'
 
-test('pops what was pushed in rising order, whatever the order of pushes and pops', () => {
-  fc.assert(
+test('pops what was pushed in rising order, whatever the order of pushes and pops', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.integer())), (steps) => {
       const heap = new Heap<number>((a, b) => a < b)
       const twin: number[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { IndexWindow } from './index-window.ts'
 
@@ -16,9 +16,9 @@ describe('a window over a sequence', () => {
     expect(window.get(11_000)).toBeUndefined()
   })
 
-  test('behaves as a map with ordered keys does, whatever is put and taken', () => {
+  test('behaves as a map with ordered keys does, whatever is put and taken', async () => {
     const step = fc.record({ index: fc.nat(300), isTaken: fc.boolean(), base: fc.constantFrom(0, 40, 5_000) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const window = new IndexWindow<number>()
         const model = new Map<number, number>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { IntervalTree } from './interval-tree.ts'
 
@@ -10,8 +10,8 @@ const change = fc.record({
 })
 
 describe('interval tree', () => {
-  test('finds the intervals that a list finds, whatever came and went', () => {
-    fc.assert(
+  test('finds the intervals that a list finds, whatever came and went', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 60, size: 'max' }), (changes) => {
         const tree = new IntervalTree<number, string>()
         const list = new Map<string, { start: number; end: number | null }>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { jsonMistake } from './json-mistake.ts'
 
@@ -20,14 +20,14 @@ test.each([
   expect(jsonMistake(text)).toBe(message)
 })
 
-test('a text is JSON up to the mistake that is told, and not beyond', () => {
+test('a text is JSON up to the mistake that is told, and not beyond', async () => {
   const broken = fc
     .tuple(fc.json(), fc.nat(), fc.constantFrom(',', '}', ']', '"', ':', 'x', '\\', '\n', '1', ''))
     .map(
       ([json, at, put]) =>
         json.slice(0, at % (json.length + 1)) + put + json.slice((at % (json.length + 1)) + 1),
     )
-  fc.assert(
+  await fc.assert(
     fc.property(broken, (text) => {
       const isRefused = (() => {
         try {

@@ -3,12 +3,7 @@ const tokens =
   /[ \t\r\n]+|[[\]{},:]|"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})[^"\\\0-\x1f]*)*"|(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y
 
 type Expected =
-  | 'a value'
-  | 'a value or ]'
-  | 'a name in "quotes"'
-  | 'a name in "quotes" or }'
-  | 'a colon'
-  | 'more'
+  'a value' | 'a value or ]' | 'a name in "quotes"' | 'a name in "quotes" or }' | 'a colon' | 'more'
 
 const maxShown = 30
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { SlotTable } from './slot-table.ts'
 
@@ -27,8 +27,8 @@ describe('a table of slots', () => {
     expect(table.get(table.skip())).toBeUndefined()
   })
 
-  test('behaves as a map does, whatever is added and taken', () => {
-    fc.assert(
+  test('behaves as a map does, whatever is added and taken', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(9), { maxLength: 600 }), (steps) => {
         const table = new SlotTable<number>()
         const model = new Map<number, number>()

@@ -1,11 +1,10 @@
-import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 
 /** A changing value that readers can follow. Nothing is queued: a slow reader skips to the newest value. */
 export class Conflated<T> implements AsyncIterable<T> {
   readonly #listeners = new Set<(value: T) => void>()
   #latest: { readonly value: T } | undefined
-  #changed: Deferred<void> = createDeferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers()
   #end: { readonly error: unknown } | undefined
 
   get latest(): T | undefined {
@@ -60,7 +59,7 @@ export class Conflated<T> implements AsyncIterable<T> {
 
   #wake(): void {
     const changed = this.#changed
-    this.#changed = createDeferred()
+    this.#changed = Promise.withResolvers()
     changed.resolve()
   }
 }

@@ -1,6 +1,5 @@
 import { detached } from '../base/async-context.ts'
 import type { ByteString } from '../base/bytes.ts'
-import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyValue, Store } from '../contracts/store.ts'
@@ -18,7 +17,7 @@ export interface EndPlaces {
 }
 
 interface Waiters extends Addressee {
-  readonly end: Deferred<KeyValue | undefined>
+  readonly end: PromiseWithResolvers<KeyValue | undefined>
   callers: number
 }
 
@@ -63,7 +62,7 @@ export class EndWatch {
   }
 
   #follow(id: string): Waiters {
-    const end = createDeferred<KeyValue | undefined>()
+    const end = Promise.withResolvers<KeyValue | undefined>()
     const waiters: Waiters = {
       end,
       callers: 0,

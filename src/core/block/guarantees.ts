@@ -5,12 +5,7 @@ import type { Store, StoreCapabilities } from '../contracts/store.ts'
 
 /** A guarantee that a block can require of an engine. List it in `accept` to run without it. */
 export type Guarantee =
-  | 'linearizable'
-  | 'durable'
-  | 'lease-survives-failover'
-  | 'server-time'
-  | 'fencing'
-  | 'watch-resume'
+  'linearizable' | 'durable' | 'lease-survives-failover' | 'server-time' | 'fencing' | 'watch-resume'
 
 const holds: Readonly<Record<Guarantee, (capabilities: StoreCapabilities) => boolean>> = {
   linearizable: (capabilities) => capabilities.linearizable,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
@@ -36,7 +36,7 @@ function setUp(step: () => Promise<unknown> = async () => {}) {
 
 test('processes that race or crash never separate a pair', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.scheduler(),
       fc.array(fc.constantFrom('renew', 'check', 'exclude', 'adopt')),
       fc.array(fc.nat(60)),

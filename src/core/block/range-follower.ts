@@ -130,7 +130,7 @@ async function untilSilent(
   answers: () => number,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let before = -1; answers() > before && !signal.aborted; ) {
+  for (let before = -1; answers() > before && !signal.aborted;) {
     before = answers()
     await pause(forUpkeep(world), Math.max(minSilenceMs, 3 * progressMs), signal)
   }

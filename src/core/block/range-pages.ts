@@ -48,7 +48,7 @@ export async function* pagesIn(
   request: RangeRequest,
   options?: ReadOptions,
 ): AsyncGenerator<readonly KeyValue[]> {
-  for (let { key } = request; ; ) {
+  for (let { key } = request; ;) {
     const { kvs, more } = await store.range({ limit: 1_000, ...request, key, skipCount: true }, options)
     if (kvs.length === 0) return
     yield kvs

@@ -1,7 +1,6 @@
 import { microtask } from '../base/microtask.ts'
 import { detached } from '../base/async-context.ts'
 import { flattened } from '../base/flattened.ts'
-import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { type Compare, limitsOf, type Operation, type Store } from '../contracts/store.ts'
 
@@ -11,7 +10,7 @@ export interface QueueWrite {
 }
 
 interface PendingWrite extends QueueWrite {
-  readonly isWritten: Deferred<number | undefined>
+  readonly isWritten: PromiseWithResolvers<number | undefined>
 }
 
 /** Further transactions would only wait for the disk, when their writes could share one. */
@@ -37,7 +36,7 @@ export class SharedWrites {
 
   /** Resolves with the write's revision, or `undefined` if one of its comparisons failed. */
   async write(write: QueueWrite): Promise<number | undefined> {
-    const isWritten = createDeferred<number | undefined>()
+    const isWritten = Promise.withResolvers<number | undefined>()
     this.#pending.push({ ...write, isWritten })
     if (!this.#isFlushing) {
       this.#isFlushing = true

@@ -1,8 +1,7 @@
-import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 
 /** The callers that hold or await a turn, in order of arrival. */
-type WaitQueue = Set<Deferred<void>>
+type WaitQueue = Set<PromiseWithResolvers<void>>
 
 /** The owner is usually a store, which may be the user's own object. */
 const queuesByOwner = new WeakMap<object, Map<string, WaitQueue>>()
@@ -41,7 +40,7 @@ function isOutage(code: string, details: Readonly<Record<string, unknown>> | und
 function join(owner: object, key: string, width: number) {
   const queues = queuesByOwner.get(owner) ?? new Map<string, WaitQueue>()
   const queue: WaitQueue = queues.get(key) ?? new Set()
-  const admission = createDeferred<void>()
+  const admission = Promise.withResolvers<void>()
   queuesByOwner.set(owner, queues.set(key, queue.add(admission)))
   if (queue.size <= width) admission.resolve()
   return {

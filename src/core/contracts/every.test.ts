@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { VirtualTime } from '../../testing/world/virtual-time.ts'
-import { createDeferred } from '../base/deferred.ts'
 import { every } from './every.ts'
 
 test.each([
@@ -11,7 +10,7 @@ test.each([
   async ({ isCancelled, calls }) => {
     const time = new VirtualTime()
     const timers = { after: (ms: number, call: () => void) => ({ cancel: time.after(ms, call) }) }
-    const slow = createDeferred<void>()
+    const slow = Promise.withResolvers<void>()
     const seen: number[] = []
     const timer = every(timers, 10, () => (seen.push(time.nowMs) === 1 ? slow.promise : undefined))
     time.runUntil(100)

@@ -47,8 +47,7 @@ export interface ServerTls {
 
 /** A PEM certificate chain and its key, as strings or file paths. Files are reloaded when they change. */
 export type ServerCertificate =
-  | { readonly certFile: string; readonly keyFile: string }
-  | { readonly cert: string; readonly key: string }
+  { readonly certFile: string; readonly keyFile: string } | { readonly cert: string; readonly key: string }
 
 export interface HttpProxyServer {
   /** The bound address, as `host:port`. */

@@ -1,7 +1,6 @@
 // Waits, polls and retries that use the world's timers and end with an abort signal.
 import { listenForAbort } from '../base/listen-for-abort.ts'
 import { type BackoffRange, backoffMs } from '../base/backoff.ts'
-import { createDeferred } from '../base/deferred.ts'
 import { AlthingError, isAlthingError } from './errors.ts'
 import type { World } from './world.ts'
 
@@ -20,7 +19,7 @@ export async function untilAborted<T>(
   reason: (signal: AbortSignal) => unknown = abortedError,
 ): Promise<T> {
   if (signal === undefined) return await promise
-  const aborted = createDeferred<never>()
+  const aborted = Promise.withResolvers<never>()
   const onAbort = (): void => aborted.reject(reason(signal))
   if (signal.aborted) onAbort()
   const unlisten = listenForAbort(signal, onAbort)
@@ -52,7 +51,7 @@ export async function pause(
   isAwaited = false,
 ): Promise<void> {
   if (signal?.aborted === true) return
-  const elapsed = createDeferred<void>()
+  const elapsed = Promise.withResolvers<void>()
   const onAbort = (): void => elapsed.resolve()
   const timer = world.timers.after(delayMs, onAbort, isAwaited)
   const unlisten = signal && listenForAbort(signal, onAbort)
@@ -68,7 +67,7 @@ export async function settledWithin(
   delayMs: number,
   isAwaited = true,
 ): Promise<void> {
-  const done = createDeferred<void>()
+  const done = Promise.withResolvers<void>()
   const timer = world.timers.after(delayMs, done.resolve, isAwaited)
   promise.then(
     () => done.resolve(),

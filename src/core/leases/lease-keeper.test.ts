@@ -47,7 +47,7 @@ function holder(bed: TestBed, name: string, options: { maxStall?: string; ttl: s
       seen.reason = reason
       seen.lostAtMs = bed.simulation.nowMs
     })
-    for (let lastMs = world.clock.monotonicMs(); ; ) {
+    for (let lastMs = world.clock.monotonicMs(); ;) {
       await sleep(world, 50)
       const nowMs = world.clock.monotonicMs()
       if (nowMs - lastMs > 1_000) {

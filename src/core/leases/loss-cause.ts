@@ -4,12 +4,7 @@ import type { LoopStall } from './renewal/loop-watch.ts'
 
 /** Why a lease was lost. It is `details.cause` of the `lost` error. */
 export type LossCause =
-  | 'event-loop-blocked'
-  | 'process-stopped'
-  | 'store-unreachable'
-  | 'lease-revoked'
-  | 'removed'
-  | 'closed'
+  'event-loop-blocked' | 'process-stopped' | 'store-unreachable' | 'lease-revoked' | 'removed' | 'closed'
 
 /** The facts that are known when a lease passes its deadline. */
 export interface LapseCircumstances {

@@ -1,6 +1,5 @@
 // Situations from public bug reports of other queues.
 import { expect, test } from 'vitest'
-import { createDeferred } from '../base/deferred.ts'
 import { putJson } from '../block/key-operations.ts'
 import { type App, eventually, simulate, sleep } from '../block/test-bed.test-support.ts'
 import { reject } from '../../blocks/queues/job-errors.ts'
@@ -220,7 +219,7 @@ test('a bulk that is larger than a reply of the store is done at the first attem
 test('a job whose writes the store refuses is dead after its attempts', () =>
   withQueues(async (queues) => {
     const queue = queues.open('mails', { attempts: 2 })
-    const endless = createDeferred<void>()
+    const endless = Promise.withResolvers<void>()
     queue.process((job) => {
       if (job.attempt > 2) endless.resolve()
       job.atEnd([putJson('sent', 1), putJson('sent', 2)])

@@ -10,7 +10,7 @@ export async function storedNames(store: Store, prefix: ByteString, call: CallOp
 /** Like {@link storedNames}, without decoding the names. */
 export async function storedSegments(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
   const segments: string[] = []
-  for (let { key, end } = prefixRange(prefix); ; ) {
+  for (let { key, end } = prefixRange(prefix); ;) {
     const { kvs } = await store.range({ key, end, limit: 1, skipCount: true, keysOnly: true }, call)
     const segment = kvs[0]?.key.slice(prefix.length).split('/')[0]
     if (segment === undefined) return segments

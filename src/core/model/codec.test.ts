@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { byteStringFromBytes } from '../base/bytes.ts'
 import { isAlthingError } from '../contracts/errors.ts'
@@ -83,8 +83,8 @@ function decoded(bytes: Uint8Array): StoreCommand | undefined {
 }
 
 describe('the form of a command in the log', () => {
-  test('every command comes back as it went in', () => {
-    fc.assert(
+  test('every command comes back as it went in', async () => {
+    await fc.assert(
       fc.property(command, (original) => {
         expect(plain(decodeCommand(encodeCommand(original)))).toEqual(plain(original))
       }),
@@ -92,8 +92,8 @@ describe('the form of a command in the log', () => {
     )
   })
 
-  test('a command that is cut short, or goes on, is corrupt', () => {
-    fc.assert(
+  test('a command that is cut short, or goes on, is corrupt', async () => {
+    await fc.assert(
       fc.property(command, fc.nat(), (original, at) => {
         const bytes = encodeCommand(original)
         expect(decoded(bytes.subarray(0, at % bytes.length))).toBeUndefined()
@@ -102,8 +102,8 @@ describe('the form of a command in the log', () => {
     )
   })
 
-  test('random bytes are corrupt, or are the one form of some command', () => {
-    fc.assert(
+  test('random bytes are corrupt, or are the one form of some command', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat({ max: 6 }), (tail, type) => {
         for (const bytes of [tail, Uint8Array.of(1, type, ...tail)]) {
           const found = decoded(bytes)
@@ -114,9 +114,9 @@ describe('the form of a command in the log', () => {
     )
   })
 
-  test('a valid command with some bytes changed is corrupt, or another command', () => {
+  test('a valid command with some bytes changed is corrupt, or another command', async () => {
     const change = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }))
-    fc.assert(
+    await fc.assert(
       fc.property(command, fc.array(change, { minLength: 1, maxLength: 4 }), (original, changes) => {
         const bytes = Uint8Array.from(encodeCommand(original))
         for (const [at, byte] of changes) bytes[at % bytes.length] = byte

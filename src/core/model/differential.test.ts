@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { runToEnd } from '../base/run-to-end.ts'
@@ -169,8 +169,8 @@ function expectSameLeases(model: StoreModel, twin: NaiveStore): void {
 }
 
 describe('the store model and a naive twin', () => {
-  test('give the same replies, reads, events and leases for any commands', () => {
-    fc.assert(
+  test('give the same replies, reads, events and leases for any commands', async () => {
+    await fc.assert(
       fc.property(commands, keyRange, (all, keys) => {
         const model = new StoreModel(limits)
         const twin = new NaiveStore(limits)
@@ -192,8 +192,8 @@ describe('the store model and a naive twin', () => {
     )
   })
 
-  test('agree on the size after every command', () => {
-    fc.assert(
+  test('agree on the size after every command', async () => {
+    await fc.assert(
       fc.property(commands, (all) => {
         const model = new StoreModel(limits)
         const twin = new NaiveStore(limits)
@@ -207,8 +207,8 @@ describe('the store model and a naive twin', () => {
     )
   })
 
-  test('have equal hashes exactly when the states are equal, whatever was compacted and whenever', () => {
-    fc.assert(
+  test('have equal hashes exactly when the states are equal, whatever was compacted and whenever', async () => {
+    await fc.assert(
       fc.property(commands, fc.array(fc.nat(49), { maxLength: 6 }), (all, compactedAt) => {
         const model = new StoreModel(limits)
         const other = new StoreModel(limits)
@@ -236,7 +236,7 @@ describe('the store model and a naive twin', () => {
     )
   })
 
-  test('answer a transaction that only reads without the log as from it, and are not changed by it', () => {
+  test('answer a transaction that only reads without the log as from it, and are not changed by it', async () => {
     const readOnly = fc.record({
       session: fc.constant(0),
       sequence: fc.constant(0),
@@ -246,7 +246,7 @@ describe('the store model and a naive twin', () => {
       then: fc.array(range, { maxLength: 3 }),
       else: fc.array(range, { maxLength: 3 }),
     }) as fc.Arbitrary<Extract<StoreCommand, { type: 'txn' }>>
-    fc.assert(
+    await fc.assert(
       fc.property(commands, readOnly, (all, txn) => {
         const model = new StoreModel(limits)
         for (const next of all) model.apply(next)
@@ -263,8 +263,8 @@ describe('the store model and a naive twin', () => {
     )
   })
 
-  test('a model restored from a snapshot taken at any point, and read while the first goes on, is its equal for ever', () => {
-    fc.assert(
+  test('a model restored from a snapshot taken at any point, and read while the first goes on, is its equal for ever', async () => {
+    await fc.assert(
       fc.property(commands, commands, (first, then) => {
         const model = new StoreModel(limits)
         for (const next of first) model.apply(next)

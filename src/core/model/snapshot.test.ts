@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isAlthingError } from '../contracts/errors.ts'
 import { StoreModel } from './store-model.ts'
@@ -69,11 +69,11 @@ describe('snapshots', () => {
     expect(model.hash()).toBe(hash)
   })
 
-  test('any changed byte is noticed, and leaves the state as it was', () => {
+  test('any changed byte is noticed, and leaves the state as it was', async () => {
     const bytes = Buffer.concat([...example().snapshot()])
     const model = new StoreModel()
     const hash = model.hash()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: bytes.length - 1 }), fc.integer({ min: 1, max: 255 }), (at, flipped) => {
         const damaged = Buffer.from(bytes)
         damaged[at] = (damaged[at] ?? 0) ^ flipped

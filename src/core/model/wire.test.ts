@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { byteStringFromBytes } from '../base/bytes.ts'
@@ -109,7 +109,7 @@ describe('the form of replies and reads on the wire', () => {
     }
   })
 
-  test('what is anything else is corrupt, and never another failure', () => {
+  test('what is anything else is corrupt, and never another failure', async () => {
     const decoders = [
       decodeStoreReply,
       decodeRangeRequest,
@@ -119,7 +119,7 @@ describe('the form of replies and reads on the wire', () => {
     ]
     const head = fc.constantFrom('txn', 'error', 'events', 'resync', 'grantLease', 'expireLeases')
     const junk = fc.oneof(fc.anything(), fc.tuple(head, fc.anything(), fc.anything(), fc.anything()))
-    fc.assert(
+    await fc.assert(
       fc.property(junk, fc.constantFrom(...decoders), (wire, decode) => {
         try {
           decode(wire)

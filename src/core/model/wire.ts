@@ -21,13 +21,7 @@ import { notByteString } from './validate.ts'
  * strings stay strings, since UTF-8 carries them exactly. Each decoder validates its input, and throws `corrupt`.
  */
 export type Wire =
-  | null
-  | boolean
-  | number
-  | string
-  | Uint8Array
-  | { readonly [name: string]: unknown }
-  | readonly Wire[]
+  null | boolean | number | string | Uint8Array | { readonly [name: string]: unknown } | readonly Wire[]
 
 /** The fifth value has flags: 1 for descending order, 2 for `keysOnly`, and 4 for `countOnly`. */
 export function encodeRangeRequest(request: RangeRequest): Wire {

@@ -15,7 +15,7 @@ test('refused work asks less and less often, and stops waiting after a day', () 
   let nowMs = 0
   const world = { clock: { wallMs: () => nowMs }, random: { float: () => 0.5 } }
   const delays: number[] = []
-  for (let refusedSinceMs: number | undefined; delays.length < 10_000; ) {
+  for (let refusedSinceMs: number | undefined; delays.length < 10_000;) {
     const wait = refusalWait(world, refusalIn(refused()), { maxAttempts: 2, refusedSinceMs })
     if (wait === undefined) break
     refusedSinceMs = wait.refusedSinceMs

@@ -73,8 +73,9 @@ export class JsonSchemaCheck {
 function validatorOf(schema: JsonSchema, isQuick: boolean): Validator {
   // The library is loaded with the first schema, since most applications have none.
   const library = requireHere('@cfworker/json-schema') as { readonly Validator: typeof Validator }
-  // The library modifies the schema, so it gets a copy.
-  return new library.Validator(structuredClone(schema) as Schema, '2020-12', isQuick)
+  // Every schema is read as draft 2020-12, whatever it declares.
+  const { $schema: _draft, ...rules } = schema
+  return new library.Validator(rules as Schema, { shortCircuit: isQuick })
 }
 
 /** Splits a JSON pointer (RFC 6901), such as `#/a/b`, into its names. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesFromText } from '../base/bytes.ts'
 import { bytesCodec, jsonCodec, plainCodec, textCodec } from './codecs.ts'
@@ -7,7 +7,7 @@ const throughJson = (value: unknown) => jsonCodec.decode(jsonCodec.encode(value)
 const read = (text: string) => plainCodec.decode(bytesFromText(text))
 
 describe('JSON', () => {
-  test('any plain value comes back as it was', () => {
+  test('any plain value comes back as it was', async () => {
     const leaves = [
       fc.string({ unit: 'binary' }),
       fc.double({ noNaN: true, noDefaultInfinity: true }),
@@ -24,7 +24,7 @@ describe('JSON', () => {
         fc.dictionary(fc.string(), tie('value'), { maxKeys: 5, noNullPrototype: true }),
       ),
     }))
-    fc.assert(
+    await fc.assert(
       fc.property(value, (given) => {
         expect(throughJson(given)).toStrictEqual(given)
       }),

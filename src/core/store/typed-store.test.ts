@@ -71,7 +71,7 @@ test.each(['ascending', 'descending'] as const)('pages in %s order meet every ke
     const keys = Array.from({ length: 10 }, (_, i) => `k${i}`)
     for (const key of [...keys, 'j', 'l']) await store.put(key, 1)
     const seen: string[] = []
-    for (let from: string | undefined; ; ) {
+    for (let from: string | undefined; ;) {
       const page = await store.list('k', { order, limit: 3, from })
       const fresh = page.items.filter(({ key }) => key !== from)
       seen.push(...fresh.map(({ key }) => key))

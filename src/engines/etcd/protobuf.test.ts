@@ -1,5 +1,5 @@
 import { loadSync } from '@grpc/proto-loader'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import path from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -75,12 +75,12 @@ const keyValue = fc.record({
 })
 
 describe('messages', () => {
-  test('are read by another implementation as they were meant', () => {
+  test('are read by another implementation as they were meant', async () => {
     const rangeRequest = other('KV', 'Range', 'request')
     const putRequest = other('KV', 'Put', 'request')
     const deleteRequest = other('KV', 'DeleteRange', 'request')
     const orders = ['NONE', 'ASCEND', 'DESCEND']
-    fc.assert(
+    await fc.assert(
       fc.property(range, put, remove, (rangeOf, putOf, removeOf) => {
         expect(rangeRequest.decode(messages.methods.range.encode(rangeOf))).toEqual({
           ...rangeOf,
@@ -105,7 +105,7 @@ describe('messages', () => {
     )
   })
 
-  test('of another implementation are read as they were meant', () => {
+  test('of another implementation are read as they were meant', async () => {
     const rangeResponse = other('KV', 'Range', 'response')
     const watchResponse = other('Watch', 'Watch', 'response')
     const event = fc.record({
@@ -124,7 +124,7 @@ describe('messages', () => {
     })
     const encoded = (kv: { key: string } | undefined): object | undefined =>
       kv === undefined ? undefined : { ...kv, key: asBytes(kv.key) }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(keyValue, { maxLength: 4 }), flag, number, watch, (kvs, more, count, watched) => {
         const data = rangeResponse.encode({ header: { revision: 7 }, kvs: kvs.map(encoded), more, count })
         expect(messages.methods.range.decode(data)).toEqual({ header, kvs, more, count })
@@ -203,8 +203,8 @@ describe('bytes from elsewhere', () => {
     wide: one(6, wideInt),
   })
 
-  test('are read, or refused as corrupt, whatever they are', () => {
-    fc.assert(
+  test('are read, or refused as corrupt, whatever they are', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (data) => {
         try {
           outer.decode(data)

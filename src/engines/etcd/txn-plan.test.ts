@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { etcdRange } from './key-ranges.ts'
 import type { EtcdTxnResponse } from './messages.ts'
@@ -17,10 +17,10 @@ function holds(
 }
 
 describe('a range', () => {
-  test('holds for etcd the keys that it holds here, and never begins with an empty key', () => {
+  test('holds for etcd the keys that it holds here, and never begins with an empty key', async () => {
     const text = fc.string({ unit: fc.constantFrom('\u0000', '\u0001', 'a', '\u00ff'), maxLength: 3 })
     const key = text.filter((each) => each !== '')
-    fc.assert(
+    await fc.assert(
       fc.property(
         text,
         fc.option(text, { nil: null }),

@@ -3,7 +3,6 @@ import { InheritedLeases } from './inherited-leases.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { localCapabilities } from './local-capabilities.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -97,7 +96,7 @@ export async function startLocalStore(
   let shared: { close(): Promise<void> } | undefined
   try {
     const opened = node.groups.get(1) ?? (await node.createGroup(1, { voters: [1] }))
-    const ready = createDeferred<void>()
+    const ready = Promise.withResolvers<void>()
     const failed = (error: AlthingError): void => {
       ready.reject(isAlthingError(error.cause, 'incompatible-peer') ? error.cause : error)
       store?.fail(error)

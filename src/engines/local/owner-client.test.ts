@@ -1,6 +1,6 @@
 import { chmodSync, existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../../../test/processes/support/scratch-folder.ts'
 import { Althing, open } from '../../blocks/althing.ts'
@@ -121,10 +121,7 @@ test('bad requests harm nothing, and a request of version 1 is still answered', 
     .tuple(calls, fc.array(fc.jsonValue(), { maxLength: 2 }))
     .map(([call, args]) => encode([1, ...call, args, {}] as never))
   await fc.assert(
-    fc.asyncProperty(
-      fc.oneof(fc.uint8Array(), shaped),
-      async (bytes) => void (await answerTo(folder, bytes)),
-    ),
+    fc.property(fc.oneof(fc.uint8Array(), shaped), async (bytes) => void (await answerTo(folder, bytes))),
   )
   const rangeOfA = Buffer.from('["list",[1,"store","range",["list",[{"key":"a"}]],{}]]')
   expect(await answerTo(folder, rangeOfA)).toMatchObject({ count: 1 })

@@ -1,5 +1,4 @@
 import { Slots } from '../../core/admission/slots.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { InOrder } from '../../core/base/in-order.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -86,7 +85,7 @@ export class OwnerLink {
   ): { readonly ready: Promise<void>; readonly stop: () => void } {
     const stopped = new AbortController()
     const { signal } = stopped
-    const ready = createDeferred<void>()
+    const ready = Promise.withResolvers<void>()
     const follow = async (): Promise<void> => {
       while (!signal.aborted && !this.#closing.signal.aborted) {
         try {

@@ -1,4 +1,3 @@
-import { createDeferred } from '../../core/base/deferred.ts'
 import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../core/contracts/errors.ts'
 import type { Log } from '../../core/contracts/log.ts'
@@ -231,7 +230,7 @@ export class NatsStore extends CommandStore implements Store {
 
   /** Waits for the replica to load. A large store takes long, so this fails only after a timeout without progress. */
   async #load(): Promise<void> {
-    const started = createDeferred<AlthingError | undefined>()
+    const started = Promise.withResolvers<AlthingError | undefined>()
     const abandon = this.copy.start(started.resolve)
     for (;;) {
       const before = this.copy.loadProgress

@@ -2,7 +2,6 @@
 // (docs/decisions/0191-one-view-of-the-stores-health.md).
 import { checkTimeout } from '../../cluster/store/deadline.ts'
 import { decorated } from '../../core/base/decorated.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { type AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
@@ -35,7 +34,7 @@ export async function openEventually(
   )
   await settledWithin(world, noted, timeoutMs + retryMs)
   if (early.engine !== undefined || early.error?.retryable === false) return await first
-  const opened = createDeferred<Store>()
+  const opened = Promise.withResolvers<Store>()
   const closing = sharedAbortController()
   const slot = { whyDown: { error: early.error } }
   const opening: Opening = { ...target, world, timeoutMs, opened, closing, slot, checks: [] }
@@ -46,7 +45,11 @@ export async function openEventually(
 /** An engine whose calls wait for ever, and which logs nothing. */
 export function silentEngine(): Engine {
   const world = quietWorld('.', { logger: { log() {} } })
-  const never = { opened: createDeferred<Store>(), closing: sharedAbortController(), timeoutMs: 2 ** 30 }
+  const never = {
+    opened: Promise.withResolvers<Store>(),
+    closing: sharedAbortController(),
+    timeoutMs: 2 ** 30,
+  }
   const slot = { whyDown: { error: undefined } }
   const store = standInStore({ scheme: 'postgresql', source: '//none', world, ...never, slot, checks: [] })
   // Without a view of its health, no call fails early.

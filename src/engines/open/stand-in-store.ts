@@ -1,7 +1,6 @@
 // A store that is not open yet. It has the features of its kind of engine, and its calls fail as in an outage.
 import { closedError } from '../../cluster/store/command-store.ts'
 import { withDeadline } from '../../cluster/store/deadline.ts'
-import type { Deferred } from '../../core/base/deferred.ts'
 import type { EngineControl } from '../../core/contracts/engine-control.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { PlainKeys } from '../../core/contracts/plain-keys.ts'
@@ -18,7 +17,7 @@ export interface Opening {
   readonly source: string | Source
   readonly world: World
   readonly timeoutMs: number
-  readonly opened: Deferred<Store>
+  readonly opened: PromiseWithResolvers<Store>
   readonly closing: AbortController
   readonly slot: HealthSlot & Required<Pick<HealthSlot, 'whyDown'>>
   /** Each throws if the real store is not as a block has assumed. */

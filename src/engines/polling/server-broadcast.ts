@@ -1,4 +1,3 @@
-import { createDeferred } from '../../core/base/deferred.ts'
 import { randomId } from '../../core/block/names.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { Broadcast, CallOptions, StoreCapabilities } from '../../core/contracts/store.ts'
@@ -38,7 +37,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   readonly #listeners = new Set<(message: Uint8Array) => void>()
   readonly #echo: Uint8Array
   #echoTimer: Timer | undefined
-  #listening = createDeferred<void>()
+  #listening = Promise.withResolvers<void>()
   #isListening = false
   #lastError: AlthingError | undefined
   #isClosed = false
@@ -110,7 +109,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   /** Starts a new wait for an echo. Callers that still await the first echo keep waiting. */
   #resetListening(): void {
     this.#echoTimer?.cancel()
-    if (this.#isListening) this.#listening = createDeferred()
+    if (this.#isListening) this.#listening = Promise.withResolvers()
     this.#isListening = false
   }
 

@@ -96,7 +96,7 @@ export class AbandonedStatements {
   async #watch(): Promise<void> {
     const { clock } = this.#world
     this.#isWatching = true
-    for (let checkedMs = -Infinity; this.#held.size > 0; ) {
+    for (let checkedMs = -Infinity; this.#held.size > 0;) {
       await pause(this.#world, graceMs, this.#closing.signal)
       const nowMs = clock.monotonicMs()
       const held = [...this.#held]

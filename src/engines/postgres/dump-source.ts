@@ -1,4 +1,3 @@
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { withPrimary } from './open-postgres-store.ts'
 import { postgresError } from './postgres-errors.ts'
@@ -30,8 +29,8 @@ where relkind = 'r' and relpersistence <> 't' and relnamespace <> to_regnamespac
   )`
 
 export async function openDumpSource(world: World, url: string): Promise<DumpSource> {
-  const opened = createDeferred<DumpSource>()
-  const closing = createDeferred<void>()
+  const opened = Promise.withResolvers<DumpSource>()
+  const closing = Promise.withResolvers<void>()
   const closed: Promise<void> = withPrimary(world, { url }, (client, _, { schema }) => {
     const query = (text: string) =>
       client.query({ text }).catch((error: unknown) => Promise.reject(postgresError(error)))

@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { untilTickMs } from '../../core/contracts/beat.ts'
 import type { Calls } from '../polling/calls.ts'
 import type { Row } from './library.ts'
@@ -15,7 +14,7 @@ const gatherMs = 3
 export class SharedPoll {
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #isQuiet: string
-  #next: { columns: string[]; values: unknown[]; rows: Deferred<readonly Row[]> } | undefined
+  #next: { columns: string[]; values: unknown[]; rows: PromiseWithResolvers<readonly Row[]> } | undefined
   #quietUntilMs = -Infinity
 
   constructor(calls: Calls<Statement, readonly Row[]>, schema: string) {
@@ -37,7 +36,7 @@ export class SharedPoll {
 
   /** Calls a read-only function, in one attempt. Each call becomes a column, and the first sends the statement. */
   async call(name: string, values: readonly unknown[]): Promise<unknown> {
-    const next = (this.#next ??= { columns: [], values: [], rows: createDeferred() })
+    const next = (this.#next ??= { columns: [], values: [], rows: Promise.withResolvers() })
     const column = next.columns.length
     const parameters = values.map((_, i) => `$${next.values.length + i + 1}`)
     next.values.push(...values)

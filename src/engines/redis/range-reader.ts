@@ -178,7 +178,7 @@ export class RangeReader {
       bytes += keyValueBytes(kv)
       return bytes <= maxBytes
     }
-    for (let next = 0; next < versions.length; ) {
+    for (let next = 0; next < versions.length;) {
       const wanted = versions.slice(next, next + maxVersions)
       const heads = wanted.map(({ head }) => head).filter((head) => head !== undefined)
       if (request.keysOnly === true && heads.length === wanted.length) {

@@ -72,7 +72,7 @@ export class RedisNotices implements ChangeNotices {
   /** Whether a notice may concern a watched range. It lists keys, each after its length in four bytes, or else none. */
   #concerns(notice: Buffer): boolean {
     if (notice[0] !== keysFollow) return true
-    for (let at = 1; at + 4 <= notice.length; ) {
+    for (let at = 1; at + 4 <= notice.length;) {
       const end = at + 4 + notice.readUInt32BE(at)
       const key = byteStringFromBytes(notice.subarray(at + 4, end))
       if (this.#ranges.some((range) => isInRange(key, range.key, rangeEnd(range)))) return true

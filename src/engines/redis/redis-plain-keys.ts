@@ -166,7 +166,7 @@ export class RedisPlainKeys implements PlainKeys {
     const pattern = `${this.#prefixOf('*')}${start.replace(/[*?[\\]/g, '\\$&')}*`
     const scanned = new Set<string>()
     for (const { prefix } of this.#partitions) {
-      for (let [node, cursor] = ['', '0']; !scanned.has(node); ) {
+      for (let [node, cursor] = ['', '0']; !scanned.has(node);) {
         const call: LinkCall = (link) => link.run(scanScript, [`${prefix}head`], [cursor, pattern])
         const [run, [next, keys]] = await this.#read<[Buffer, [Buffer, Buffer[]]]>(call, options)
         // After a failover the cursor means nothing.

@@ -2,7 +2,6 @@ import { firstChunks } from '../../blocks/bus/live/live-extensions.ts'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { LiveOutput } from '../../blocks/bus/live/live-types.ts'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 
 interface Writer<Chunk> {
@@ -111,8 +110,8 @@ export class ReplayedOutput<Chunk> {
     await this.#writer?.close()
     const { token, over: signal } = this.#pass
     const owner = { token, signal, [firstChunks]: [...this.#kept, ...added] }
-    const opened = createDeferred<LiveOutput<Chunk>>()
-    const closing = createDeferred<void>()
+    const opened = Promise.withResolvers<LiveOutput<Chunk>>()
+    const closing = Promise.withResolvers<void>()
     const work = async (output: LiveOutput<Chunk>): Promise<void> => {
       output.signal.addEventListener('abort', () => closing.resolve())
       opened.resolve(output)

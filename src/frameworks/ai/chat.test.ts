@@ -16,7 +16,6 @@ import {
 } from 'ai'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { ChatEnding, ChatOptions, ChatTurn } from './chat-options.ts'
 import { ChatPage, type Route } from './chat-page.test-support.ts'
 import { durableStream, openChat, stepOf } from './index.ts'
@@ -84,7 +83,7 @@ async function chatOf(options: ChatOptions) {
 
 /** Says its first word, and the rest once the gate opens. */
 function slowModel() {
-  const gate = createDeferred<void>()
+  const gate = Promise.withResolvers<void>()
   const model = modelOf(async function* () {
     yield* text('Hel').slice(0, 2)
     await gate.promise
@@ -155,7 +154,7 @@ test.each(['Stop', 'the next message', 'an operator'])(
 )
 
 test('an open approval holds up nothing, two tabs run its tool once, and a third sees the whole message', async () => {
-  const [gate, keys] = [createDeferred<void>(), [] as string[]]
+  const [gate, keys] = [Promise.withResolvers<void>(), [] as string[]]
   const mail = tool({
     inputSchema,
     execute: (_, options) => (keys.push(stepOf(options).key), gate.promise.then(() => 'sent')),
@@ -447,7 +446,7 @@ test('five photos, a generated picture and more screenshots than the stream hold
 })
 
 test('parallel tools write their data parts at the same time, and a step beside them', async () => {
-  const [order, both] = [[] as unknown[], createDeferred<void>()]
+  const [order, both] = [[] as unknown[], Promise.withResolvers<void>()]
   const { route } = await chatOf({
     answer: (turn) =>
       createUIMessageStream({

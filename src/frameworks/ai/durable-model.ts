@@ -3,7 +3,6 @@
 import { gateway, type LanguageModel, simulateStreamingMiddleware, type ToolSet, wrapLanguageModel } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -91,7 +90,7 @@ async function streamStored(caller: Caller, request: Request): Promise<Streamed>
 
 /** Streams for `durableStream`. Text passes at once, but parts that can start a tool or end the call are held. */
 function streamThrough({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Request): Promise<Streamed> {
-  const started = createDeferred<Streamed>()
+  const started = Promise.withResolvers<Streamed>()
   let output: ReadableStreamDefaultController<Part> | undefined
   let hasProviderAnswered = false
   // The parts that wait until the reply is stored. Absent in a replay, which makes no attempt.

@@ -6,7 +6,6 @@ import { isStepCount, type LanguageModel, streamText, tool } from 'ai'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import type { RunningStep, WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { open } from '../../index.ts'
 import { durable, type DurableOptions, readAnswer } from './index.ts'
 import type { Part } from './model-reply.ts'
@@ -44,7 +43,7 @@ async function serve(replies: Reply[]) {
 }
 
 test('a client that follows from the start ends with one answer, however the attempts fail', async () => {
-  const shown = createDeferred<void>()
+  const shown = Promise.withResolvers<void>()
   const { live, turns } = await serve([
     (response) => response.write(word('cut'), () => void shown.promise.then(() => response.destroy())),
     (response) => response.end(word('unfinished')),
@@ -77,7 +76,7 @@ test("a refused call fails the turn with the provider's error, and a resume repe
 test.each(['terminate', 'cancel'])(
   "%s closes the model's request, and keeps the text so far",
   async (stop) => {
-    const closed = createDeferred<void>()
+    const closed = Promise.withResolvers<void>()
     const ramble: Reply = (response) => {
       response.write(word('so far'))
       const timer = setInterval(() => response.write(word('')), 20)

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { streamText, type UIMessageChunk } from 'ai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Model, Part } from './model-reply.ts'
 import { finish, modelOf } from './turn-scene.test-support.ts'
@@ -23,7 +23,7 @@ test("a reply's chunks are the SDK's own, at any pace, although most words do no
     .map(([{ kind, id }, deltas]) => deltas.map((each) => ({ type: `${kind}-delta`, id, ...each })))
   const paces = fc.array(fc.boolean(), { minLength: 1 })
   let direct = 0
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(fc.oneof(run, run, fc.constant([source]))),
     paces,
     async (runs, pauses) => {

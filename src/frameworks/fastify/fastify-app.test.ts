@@ -2,14 +2,13 @@ import { fastify } from 'fastify'
 import { expect, onTestFinished, test } from 'vitest'
 import { open, shutdown } from 'althing'
 import { createHttpCache, createPlugin } from 'althing/fastify'
-import { createDeferred } from '../../core/base/deferred.ts'
 
 test('app.close() lets jobs finish before the onClose hooks', async () => {
   await using althing = await open('memory:', { accept: ['durable'] })
   const app = fastify()
   await app.register(createPlugin({ althing }))
   const order: string[] = []
-  const began = createDeferred<void>()
+  const began = Promise.withResolvers<void>()
   app.addHook('onClose', async () => void order.push('database'))
   const queue = app.althing.queues.open('a')
   queue.process(async () => {

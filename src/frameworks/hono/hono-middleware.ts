@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { currentScope } from '../../core/block/call-scope.ts'
 import { replyEarly } from '../early-reply.ts'
 import { frameworkIpOf } from '../node-middleware.ts'
+import { answeringRoute, type HonoRouted } from './hono-route.ts'
 import { splitContext } from './hono-split.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 import { bodyFields, Visit, type WebReply, type WebRequest } from '../visit.ts'
@@ -11,11 +11,10 @@ import { outageReply } from '../outage-reply.ts'
 
 /** The parts of Hono's context that the middleware uses. */
 export interface HonoContext {
-  readonly req: {
+  readonly req: HonoRouted & {
     readonly raw: Request
     /** Returns a request header. */
     header(name: string): string | undefined
-    readonly routePath?: string
   }
   readonly res?: { readonly status: number; readonly headers: Headers }
   readonly env: unknown
@@ -58,7 +57,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     const leave = (): void => visit.end(true)
     if (signal.aborted) leave()
     else signal.addEventListener('abort', leave, { once: true })
-    const deadlineReply = createDeferred<WebReply>()
+    const deadlineReply = Promise.withResolvers<WebReply>()
     // Whether the calling code runs inside a visit of this request whose deadline is no later than this one's.
     const isWithinDeadline = (): boolean => {
       const scope = currentScope()
@@ -81,8 +80,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
       restateOutage(context)
     } finally {
       signal.removeEventListener('abort', leave)
-      // Only now does `routePath` name the route that answered.
-      visit.end(false, { status: context.res?.status, route: context.req.routePath })
+      visit.end(false, { status: context.res?.status, route: answeringRoute(context.req) })
     }
     for (const [name, value] of Object.entries(visit.headers)) context.header(name, value, { append: true })
     return undefined

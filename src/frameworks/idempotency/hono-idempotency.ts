@@ -1,4 +1,3 @@
-import { createDeferred } from '../../core/base/deferred.ts'
 import { readStart } from '../../core/base/read-start.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import { hasEarlyReply, onEarlyReply } from '../early-reply.ts'
@@ -32,7 +31,7 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
     if (!requests.appliesTo(request)) return await next()
     let handled: Promise<void> | undefined
     // Resolving this lets the response go out before it is stored: a stream, or the 504 of a deadline.
-    const releaseResponse = createDeferred<undefined>()
+    const releaseResponse = Promise.withResolvers<undefined>()
     const answering = requests.answer({
       ...request,
       native: context as Native,

@@ -1,5 +1,4 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { open } from '../../blocks/althing.ts'
 import { frameworks } from '../web-servers.test-support.ts'
@@ -46,7 +45,7 @@ describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) =>
   })
 
   test('answers 409 while the first runs, and keeps its answer though its client has left', async () => {
-    const gate = createDeferred<object>()
+    const gate = Promise.withResolvers<object>()
     const { post, state } = await served(() => gate.promise)
     const leaving = new AbortController()
     const first = post('k', { signal: leaving.signal })
@@ -64,7 +63,7 @@ describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) =>
   }
 
   test.each(['succeeds', 'fails'])('holds the key after a 504 until the handler %s', async (end) => {
-    const gate = createDeferred<object>()
+    const gate = Promise.withResolvers<object>()
     const { post, state } = await served((run) => (run === 1 ? gate.promise : { run }))
     // On a slow machine the deadline may come before the handler.
     let first = await post('k', hurried)
@@ -81,7 +80,7 @@ describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) =>
 
   test('runs no handler if the 504 comes before the key is taken', async () => {
     const { althing, post, state } = await served()
-    const gate = createDeferred<void>()
+    const gate = Promise.withResolvers<void>()
     const once = althing.transactions.once.bind(althing.transactions)
     vi.spyOn(althing.transactions, 'once').mockImplementation((...given) =>
       gate.promise.then(() => once(...given)),

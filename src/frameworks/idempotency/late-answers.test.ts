@@ -4,7 +4,6 @@ import express from 'express'
 import { fastify } from 'fastify'
 import { Hono } from 'hono'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { createIdempotency, createMiddleware } from '../express/index.ts'
@@ -57,7 +56,7 @@ const apps: Readonly<Record<string, Start>> = {
 test.each(Object.entries(apps))(
   '%s keeps a late answer with the deadline behind the key, and both twice',
   async (_, start) => {
-    const gate = createDeferred<void>()
+    const gate = Promise.withResolvers<void>()
     const logged: number[] = []
     const pay = await start(
       () => gate.promise,

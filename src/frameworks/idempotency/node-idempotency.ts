@@ -1,6 +1,5 @@
 // `Idempotency-Key` handling for Express, Fastify and NestJS, which all use the request and response of Node.js.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
 import { replaceResponse } from '../../blocks/cache/http/response-capture.ts'
 import { hasEarlyReply } from '../early-reply.ts'
@@ -44,7 +43,7 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
     const request = webRequestOf(raw)
     if (!requests.appliesTo(request)) return next()
     const response = 'hijack' in reply ? reply.raw : reply
-    const stored = createDeferred<void>()
+    const stored = Promise.withResolvers<void>()
     const hasBody =
       Number(raw.headers['content-length'] ?? 0) > 0 || raw.headers['transfer-encoding'] !== undefined
     const body = async () =>
@@ -53,7 +52,7 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
     const earlierHeaders = { ...reply.getHeaders() }
     const isAnswered = (): boolean => hasEarlyReply(response) || response.writableEnded
     const handle = (): Promise<Answer | undefined> => {
-      const broken = createDeferred<Answer>()
+      const broken = Promise.withResolvers<Answer>()
       const recording = recordResponse(response, earlierHeaders, stored.promise)
       const recorded = Promise.race([recording, broken.promise])
       watchForBrokenStream(response, reply, () => broken.resolve(cutAnswer(response.statusCode)))

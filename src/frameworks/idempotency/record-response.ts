@@ -1,6 +1,5 @@
 import type { OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { microtask } from '../../core/base/microtask.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
 import {
   bytesOf,
@@ -33,7 +32,7 @@ export function recordResponse(
     for (const [name, value] of earlier) if (value !== undefined) response.setHeader(name, value)
     clientWriters = sendEarlyReply(response, clientWriters, reply)
   })
-  const recorded = createDeferred<HttpResponse>()
+  const recorded = Promise.withResolvers<HttpResponse>()
   const chunks: Uint8Array[] = []
   let length = 0
   let headers: HttpResponse['headers'] = {}

@@ -8,7 +8,6 @@ import { fastify } from 'fastify'
 import { Hono } from 'hono'
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Althing, open } from '../../blocks/althing.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { createIdempotency } from '../express/index.ts'
 import { createIdempotency as honoIdempotency } from '../hono/index.ts'
 import { listening } from '../web-servers.test-support.ts'
@@ -128,7 +127,7 @@ test('a timeout does not free the key of an answer that was begun and abandoned'
 })
 
 test.each([200, 410])('Hono passes a stream on at once, and a repeat gets %i', async (status) => {
-  const gate = createDeferred<void>()
+  const gate = Promise.withResolvers<void>()
   const app = new Hono().use(honoIdempotency({ althing, caller }))
   app.post('/', () => new Response(web(words(() => gate.promise))))
   const first = await app.request('/', post)

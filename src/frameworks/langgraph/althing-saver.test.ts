@@ -8,7 +8,7 @@ import {
   START,
   StateGraph,
 } from '@langchain/langgraph'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
@@ -92,7 +92,7 @@ test("reads back what LangGraph's own checkpointer does, for any values, forks a
     { maxLength: 6 },
   )
   let count = 0
-  const compare = fc.asyncProperty(puts, async (steps) => {
+  const compare = fc.property(puts, async (steps) => {
     const savers = [new AlthingSaver(althing), new AlthingSaver(althing), new MemorySaver()] as const
     const configs = [{ configurable: { thread_id: `${count++}`, checkpoint_ns: '' } }] as Parameters<
       Saver['put']

@@ -107,7 +107,7 @@ export class AlthingSaver extends BaseCheckpointSaver {
       const hasNamespace = typeof checkpoint_ns === 'string'
       const range = prefixRange(thread.prefix + (hasNamespace ? keyOf('c', checkpoint_ns, '') : 'c/'))
       let end = hasNamespace && before ? thread.prefix + keyOf('c', checkpoint_ns, before) : range.end
-      for (let kvs: readonly KeyValue[] | undefined; remaining > 0 && kvs?.length !== 0; ) {
+      for (let kvs: readonly KeyValue[] | undefined; remaining > 0 && kvs?.length !== 0;) {
         ;[kvs = []] = await thread.find({ key: range.key, end, order: 'descending', limit: 32 })
         for (const kv of kvs) {
           end = kv.key

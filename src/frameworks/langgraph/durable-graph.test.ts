@@ -16,7 +16,6 @@ import { ToolNode } from '@langchain/langgraph/prebuilt'
 import { beforeAll, expect, test } from 'vitest'
 import { z } from 'zod'
 import { prefixRange } from '../../core/base/bytes.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { testWorkflow, type WorkflowTest } from '../../programs/testing/workflows/index.ts'
 import { GraphAttempt } from './graph-attempt.ts'
 import {
@@ -201,7 +200,7 @@ test("the graph's own error ends the run at once, and the thread can go on as in
 
 test('erase stops a running graph, and leaves nothing of its thread', async () => {
   const althing = await inMemory()
-  const [began, mayEnd] = [createDeferred<void>(), createDeferred<void>()]
+  const [began, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const slow: Node = async () => (began.resolve(), await mayEnd.promise, says('secret'))
   const chat = durableGraph(althing, 'chat', graphOf(new AlthingSaver(althing), slow))
   for (const _ of [1, 2]) await chat.start({ messages: ['secret'] }, { ...on('t'), streamMode: 'values' })

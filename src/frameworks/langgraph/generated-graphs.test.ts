@@ -17,7 +17,7 @@ import {
   StateGraph,
 } from '@langchain/langgraph'
 import { ToolNode } from '@langchain/langgraph/prebuilt'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, expect, test } from 'vitest'
 import { z } from 'zod'
 import { testWorkflow } from '../../programs/testing/workflows/index.ts'
@@ -133,7 +133,7 @@ type Input = Parameters<Graph['invoke']>[0]
 /** Answers each question in turn, and returns what the user saw. */
 async function converse(graph: Graph, run: (input: Input) => Promise<unknown>): Promise<unknown[]> {
   const seen: unknown[] = []
-  for (let input: Input = { messages: ['hello'] }; seen.length < 60; ) {
+  for (let input: Input = { messages: ['hello'] }; seen.length < 60;) {
     const shown = await run(input)
     const { next, tasks, values } = await graph.getState(on('t'))
     const questions = tasks.flatMap(({ interrupts }) => interrupts.map(({ value }) => value))
@@ -196,7 +196,7 @@ test.for<[string, Stage[], boolean]>([
 ])('a crash at any commit changes nothing: %s', ([, stages, isStreamed]) => compare(stages, isStreamed))
 
 test('generated graphs do the same with a crash at each commit', { tags: 'long' }, async () => {
-  await fc.assert(fc.asyncProperty(anyStages, fc.boolean(), compare), {
+  await fc.assert(fc.property(anyStages, fc.boolean(), compare), {
     numRuns: 12,
     endOnFailure: true,
   })

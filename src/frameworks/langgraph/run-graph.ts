@@ -6,7 +6,6 @@ import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
 import type { RunningStep, WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { stepLife, type WithStepLife } from '../../core/block/step-origin.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { failureKind } from '../../core/retries/failure-kind.ts'
@@ -102,7 +101,7 @@ function checkpointGate(attempt: GraphAttempt, step: RunningStep & WithStepLife)
 
 /** A callback that makes each chat model call wait for the budget, and reports its usage afterwards. */
 function budgetMeter(budget: Budget, during: RunningStep): CallbackHandlerMethods {
-  const calls = new Map<string, Deferred<AIMessage['usage_metadata']>>()
+  const calls = new Map<string, PromiseWithResolvers<AIMessage['usage_metadata']>>()
   const tokensOf = (usage: AIMessage['usage_metadata']) => ({
     input: usage?.input_tokens,
     output: usage?.output_tokens,
@@ -110,7 +109,7 @@ function budgetMeter(budget: Budget, during: RunningStep): CallbackHandlerMethod
   const methods: CallbackHandlerMethods = {
     handleChatModelStart: (_model, messages, id) =>
       new Promise<void>((begin, refuse) => {
-        const ended = createDeferred<AIMessage['usage_metadata']>()
+        const ended = Promise.withResolvers<AIMessage['usage_metadata']>()
         const input = messages.flat().map(({ content }) => content)
         calls.set(id, ended)
         const call = () => (begin(), untilAborted(ended.promise, during.signal))

@@ -6,7 +6,6 @@
 // (`c/`), their writes (`w/`), segments of items (`v/HEAP/START`), and the pieces of large records (`p/`).
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { deleteKey, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -56,7 +55,7 @@ export type Admit = (owner: Owner | undefined) => Owner | undefined | Promise<Ow
 type PendingCommit = {
   readonly changes: readonly Change[]
   readonly admit?: Admit | undefined
-  readonly done: Deferred<void>
+  readonly done: PromiseWithResolvers<void>
 }
 
 const pieceBytes = 256 * 1024
@@ -83,7 +82,7 @@ export class Thread {
   /** The revisions at which the head was created, written and read. */
   #seen = { created: 0, written: 0, read: 0 }
   readonly #pending: PendingCommit[] = []
-  readonly #pendingByKey = new Map<string, Deferred<void>>()
+  readonly #pendingByKey = new Map<string, PromiseWithResolvers<void>>()
   #isSaving = false
 
   constructor(parts: ThreadParts, segment: string) {
@@ -139,7 +138,7 @@ export class Thread {
 
   /** Stores changes. Those of one turn of the event loop share a transaction, unless they are large. */
   commit(changes: readonly Change[], admit?: Admit): Promise<void> {
-    const done = createDeferred<void>()
+    const done = Promise.withResolvers<void>()
     this.#pending.push({ changes, admit, done })
     if (admit === undefined) this.#resolveCheckpointEarly(changes[0]?.key ?? '', done)
     if (!this.#isSaving) void detached(() => this.#saveAll())
@@ -165,7 +164,7 @@ export class Thread {
    * waiting for that checkpoint, and the writes still report a failure. LangGraph hands over the next checkpoint only
    * after this one, so that can now join the batch too.
    */
-  #resolveCheckpointEarly(key: string, done: Deferred<void>): void {
+  #resolveCheckpointEarly(key: string, done: PromiseWithResolvers<void>): void {
     this.#pendingByKey.set(key, done)
     const checkpoint = key.slice(1).replace(/\/$/, '')
     if (this.#pendingByKey.has(`w${checkpoint}/`)) this.#pendingByKey.get(`c${checkpoint}`)?.resolve()

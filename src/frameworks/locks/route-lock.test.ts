@@ -8,7 +8,6 @@ import { type Althing, open } from 'althing'
 import * as forExpress from 'althing/express'
 import * as forFastify from 'althing/fastify'
 import * as forHono from 'althing/hono'
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { Lock } from '../../blocks/locks/lock-types.ts'
 import { listening, type WebServer } from '../web-servers.test-support.ts'
 import type { RouteLockOptions } from './route-lock.ts'
@@ -62,7 +61,11 @@ describe.each(Object.entries(servers))('a lock around a route of %s', (framework
   }
 
   test('is held until the handler has ended, though its client has left', async () => {
-    const [began, left, end] = [createDeferred<void>(), createDeferred<void>(), createDeferred<void>()]
+    const [began, left, end] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+    ]
     const url = await urlOf(() => {
       forExpress.currentScope()?.signal?.addEventListener('abort', () => left.resolve())
       began.resolve()
@@ -82,7 +85,7 @@ describe.each(Object.entries(servers))('a lock around a route of %s', (framework
   })
 
   test('is held until the handler has ended, though its client got 504', async () => {
-    const end = createDeferred<void>()
+    const end = Promise.withResolvers<void>()
     const work = vi.fn(() => end.promise)
     const url = await urlOf(work)
     const statuses: number[] = []

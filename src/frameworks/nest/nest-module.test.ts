@@ -33,7 +33,6 @@ import {
   WorkflowMethod,
 } from 'althing/nest'
 import type { Workflow, WorkflowContext } from 'althing/workflows'
-import { createDeferred } from '../../core/base/deferred.ts'
 
 let althing: Althing
 const later = () => new Promise((resolve) => setTimeout(resolve, 50))
@@ -149,7 +148,7 @@ test.each(['shutdown', 'app.close()'])(
   'jobs run between the start and the end of the app, with %s',
   async (way) => {
     const order: string[] = []
-    const [began, ending] = [createDeferred<void>(), createDeferred<void>()]
+    const [began, ending] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     @Injectable()
     class Mailer {
       @InjectQueue('mails') readonly mails!: Queue

@@ -12,7 +12,7 @@ import {
 } from '@openai/agents'
 import { assistantMessage, functionCall } from '@openai/agents/testing'
 import type { WorkflowContext } from 'althing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { testWorkflow } from '../../programs/testing/workflows/index.ts'
@@ -125,7 +125,7 @@ type Driver = Pick<ReturnType<typeof durable>, 'run' | 'show'> & { approve(resul
 
 async function converse(team: Team, agent: Agent<Context>, session: MemorySession, driver: Driver) {
   const options = { context: { added: [] }, session, maxTurns: 20 }
-  for (let input: string | RunState<Context, Agent<Context>> = 'hello'; ; ) {
+  for (let input: string | RunState<Context, Agent<Context>> = 'hello'; ;) {
     const streamed = team.isStreamed
       ? await driver.run(agent, input, { ...options, stream: true })
       : undefined
@@ -225,5 +225,5 @@ test('an agent as a tool asks for its approvals', { tags: 'long' }, () =>
 )
 
 test('generated agents do the same with a crash at each commit', { tags: 'long' }, async () => {
-  await fc.assert(fc.asyncProperty(teams, compare), { numRuns: 12, endOnFailure: true })
+  await fc.assert(fc.property(teams, compare), { numRuns: 12, endOnFailure: true })
 })

@@ -20,6 +20,7 @@ import { type SessionStorage, sessionStorage, type StoredSession } from './sessi
 /** A session as a framework passes it: the user's data, including the cookie. */
 export interface SessionData {
   readonly cookie?: SessionCookie
+  readonly __fastifySessionMetadata?: { readonly generation: string } | undefined
   readonly [field: string]: unknown
 }
 
@@ -82,13 +83,31 @@ export class SessionRecords {
   }
 
   async #set(id: string, hash: string, session: SessionData): Promise<void> {
-    // @fastify/session saves unchanged sessions too. Those only need a later expiry.
-    const { isModified } = session
-    const isUnchanged = typeof isModified === 'function' && isModified.call(session) === false
-    if (isUnchanged && (await this.touch(id, session))) return
+    if (isUnmodified(session) && (await this.touch(id, session))) return
     const life = this.#lifeOf(session)
     if (life.fromMs <= this.#world.clock.wallMs()) return await this.destroy(id)
-    await this.#write(hash, session, life)
+    await this.#write(hash, withoutId(session, id), life)
+  }
+
+  /** Like {@link set}, but rejects with `ENOENT` if the session was destroyed or regenerated since it was read. */
+  async compareAndSet(id: string, generation: string, session: SessionData): Promise<void> {
+    const hash = hashOf(id)
+    const isSame = isUnmodified(session) && generationOf(session, id) === generation
+    if (isSame && (await this.touch(id, session))) return
+    await this.#tracked(hash, this.#replace(id, generation, session))
+  }
+
+  async #replace(id: string, generation: string, session: SessionData): Promise<void> {
+    const hash = hashOf(id)
+    const life = this.#lifeOf(session)
+    for (;;) {
+      const kv = await this.#storage.get(hash)
+      const record = this.#decode(kv)
+      if (kv === undefined || record === undefined || generationOf(record.session, id) !== generation)
+        throw Object.assign(new Error('the session has ended, or was regenerated'), { code: 'ENOENT' })
+      if (life.fromMs <= this.#world.clock.wallMs()) return await this.destroy(id)
+      if (await this.#write(hash, withoutId(session, id), life, kv.modRevision)) return
+    }
   }
 
   /** Extends the expiry, once an eighth of the lifetime has passed. Returns false if the session is not stored yet. */
@@ -178,6 +197,21 @@ export class SessionRecords {
     if (typeof untilMs !== 'number' || typeof session !== 'object' || session === null) return undefined
     return untilMs > this.#world.clock.wallMs() ? { untilMs, session } : undefined
   }
+}
+
+/** @fastify/session saves unchanged sessions too. Those only need a later expiry. */
+function isUnmodified(session: SessionData): boolean {
+  return typeof session['isModified'] === 'function' && session['isModified']() === false
+}
+
+/** @fastify/session gives a regenerated session a new generation under the same id. The first one is the id itself. */
+function generationOf(session: SessionData, id: string): string {
+  return session.__fastifySessionMetadata?.generation ?? id
+}
+
+function withoutId(session: SessionData, id: string): SessionData {
+  const hasId = session.__fastifySessionMetadata?.generation === id
+  return hasId ? { ...session, __fastifySessionMetadata: undefined } : session
 }
 
 function remember<Value>(recent: Map<string, Value>, key: string, value: Value): void {

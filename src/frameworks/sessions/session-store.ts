@@ -32,6 +32,8 @@ export interface SessionStore {
   get(id: string, callback: (error: unknown, session?: AnySession) => void): void
   /** Stores a session. */
   set(id: string, session: AnySession, callback?: Done): void
+  /** Stores a session unless it was destroyed or regenerated meanwhile. For `@fastify/session` 11.2 and later. */
+  compareAndSet(id: string, generation: string, session: AnySession, callback?: Done): void
   /** Extends a session's expiry. */
   touch(id: string, session: AnySession, callback?: Done): void
   /** Deletes a session. */
@@ -60,6 +62,8 @@ export function createSessionStore(options: SessionStoreOptions): SessionStore {
   return {
     get: (id, callback) => toCallback(records.get(id), callback),
     set: (id, session, callback) => toCallback(records.set(id, session as SessionData), callback),
+    compareAndSet: (id, generation, session, callback) =>
+      toCallback(records.compareAndSet(id, generation, session as SessionData), callback),
     touch: (id, session, callback) => toCallback(touch(id, session as SessionData), callback),
     destroy: (id, callback) => toCallback(records.destroy(id), callback),
     all: (callback) => toCallback(records.all(), callback as (error: unknown, sessions?: unknown) => void),

@@ -6,7 +6,6 @@ import session from 'express-session'
 import { fastify } from 'fastify'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { open } from 'althing'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { untilFired } from '../../core/contracts/waiting.ts'
 import { createMiddleware, createSessionStore as forExpress, currentScope } from '../express/index.ts'
 import { createSessionStore as forFastify } from '../fastify/index.ts'
@@ -82,8 +81,8 @@ test('a session that was changed is kept, also when the time for the request is 
 describe.each(Object.entries(frameworks))('%s', (_, start) => {
   /** Two instances on one store, and a browser that may ask either. */
   async function started() {
-    const entered = createDeferred<void>()
-    const slow = createDeferred<void>()
+    const entered = Promise.withResolvers<void>()
+    const slow = Promise.withResolvers<void>()
     const handle: Handle = async (path, data) => {
       const own = data['cookie'] as { maxAge: number; originalMaxAge: number }
       if (path === 'minutes') return Math.round(own.originalMaxAge / 60_000)

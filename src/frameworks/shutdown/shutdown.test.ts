@@ -6,7 +6,6 @@ import express from 'express'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type Althing, open, shutdown, type ShutdownOptions } from 'althing'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { createMiddleware } from '../express/index.ts'
 
 let althing: Althing
@@ -44,7 +43,11 @@ function connection(port: number) {
 
 test('leaves the balancers, then finishes requests, then jobs, then closes', async () => {
   const order: string[] = []
-  const [entered, answer, done] = [createDeferred<void>(), createDeferred<void>(), createDeferred<void>()]
+  const [entered, answer, done] = [
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+  ]
   const queue = althing.queues.open('mails')
   const app = express()
     .use(createMiddleware({ althing, health: {} }))
@@ -92,7 +95,7 @@ test('is not ready during the delay, and goes on serving', async () => {
     .use(createMiddleware({ althing, health: {} }))
     .get('/', (_, response) => response.send('ok'))
   const { stop, url } = await serving(app, { delay: '1s' })
-  const pause = createDeferred<() => void>()
+  const pause = Promise.withResolvers<() => void>()
   const { timers } = althing.world
   const after = timers.after.bind(timers)
   vi.spyOn(timers, 'after').mockImplementation((ms, callback, isAwaited) => {
@@ -157,7 +160,7 @@ test('does not wait for idle connections, streams of events or WebSockets', asyn
 })
 
 test('finishes the streams of HTTP/2, and ends its sessions', async () => {
-  const answer = createDeferred<void>()
+  const answer = Promise.withResolvers<void>()
   const server = createHttp2Server((_, response) => void answer.promise.then(() => response.end('ok')))
   const stop = shutdown({ althing, servers: [server], signals: [], grace: '10m' })
   const client = connectHttp2(`http://127.0.0.1:${await portOf(server)}`)
@@ -173,7 +176,7 @@ test('finishes the streams of HTTP/2, and ends its sessions', async () => {
 test('when the grace time runs out, it cuts what is left and says so', async () => {
   const closed = vi.fn()
   const { stop, url, server } = await serving(() => {}, { grace: '300ms', close: [closed] })
-  const began = createDeferred<AbortSignal>()
+  const began = Promise.withResolvers<AbortSignal>()
   const queue = althing.queues.open('mails')
   queue.process(({ signal }) => (began.resolve(signal), never))
   await queue.add(1)
@@ -230,7 +233,7 @@ const handlers: Record<string, (work: () => Promise<void>) => Promise<unknown>> 
 }
 
 test.each(Object.entries(handlers))('waits for %s, without a server', async (_, start) => {
-  const began = createDeferred<void>()
+  const began = Promise.withResolvers<void>()
   const stop = shutdown({ althing, signals: [], grace: '10m' })
   let stored: unknown
   await start(async () => {
@@ -266,7 +269,7 @@ test.each([
 })
 
 test('finishes a stream of events that answers a POST', async () => {
-  const rest = createDeferred<void>()
+  const rest = Promise.withResolvers<void>()
   const { stop, url } = await serving((request, response) => {
     response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\n\n')
     if (request.method === 'POST') void rest.promise.then(() => response.end('data: 2\n\n'))

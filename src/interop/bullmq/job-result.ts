@@ -1,5 +1,4 @@
 // Implements `job.waitUntilFinished`: it listens for the job's end, and reads the job in case it has ended.
-import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { Any } from './any.ts'
@@ -27,7 +26,7 @@ const lateEventMs = 1_000
 
 export async function resultOf(home: JobHome, { id, name }: Job, events: FinishedEvents, ttl?: number) {
   const data = await home.data()
-  const { promise, resolve, reject } = createDeferred<JobEnd>()
+  const { promise, resolve, reject } = Promise.withResolvers<JobEnd>()
   const checkStoredJob = async (): Promise<void> => {
     await events.waitUntilReady()
     const entry = await data.find(id)

@@ -1,6 +1,5 @@
 // Supplies a BullMQ worker with jobs. It runs the native `ClaimLoop`, which starts with no slots, under BullMQ's rules.
 // A `Hold` is the lock on an active job. A job stalls, if its worker dies or its lock expires.
-import { createDeferred } from '../../core/base/deferred.ts'
 import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
@@ -45,7 +44,7 @@ const minLeaseMs = 1_000
 export class JobSource {
   readonly loop: ClaimLoop
   readonly holds = new Map<string, Hold>()
-  readonly joined = createDeferred<void>()
+  readonly joined = Promise.withResolvers<void>()
   readonly #worker: QueueBase<WorkerOptions>
   readonly #data: QueueData
   readonly #sink: JobSink

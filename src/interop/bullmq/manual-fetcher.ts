@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Hold } from './storage/hold.ts'
 import type { QueueData } from './storage/queue-data.ts'
 import type { Job } from './job.ts'
@@ -6,7 +5,7 @@ import { type JobSink, JobSource } from './job-source.ts'
 import type { QueueBase } from './queue-base.ts'
 import type { WorkerOptions } from './worker-options.ts'
 
-interface Request extends Deferred<Job | undefined> {
+interface Request extends PromiseWithResolvers<Job | undefined> {
   readonly token: string
   readonly isBlocking: boolean
 }
@@ -27,7 +26,7 @@ export class ManualFetcher implements JobSink {
   }
 
   next(token: string, isBlocking: boolean): Promise<Job | undefined> {
-    const request = { ...createDeferred<Job | undefined>(), token, isBlocking }
+    const request = { ...Promise.withResolvers<Job | undefined>(), token, isBlocking }
     const waitMs = (this.#worker.opts.drainDelay ?? 5) * 1_000
     const { world } = this.#data
     const timer = world.timers.after(waitMs, () => this.#answerWithNoJob([request]))

@@ -1,5 +1,4 @@
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { StoredJobEvent } from '../../core/contracts/job-store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -22,7 +21,7 @@ const maxRecent = { ends: 1_000, chars: 16 * 1024 }
 
 /** Emits the events of a queue from all processes. */
 export class QueueEvents extends QueueBase<QueueEventsOptions> {
-  readonly #watching = createDeferred<void>()
+  readonly #watching = Promise.withResolvers<void>()
   readonly #recentEnds = new Map<string, JobEnd>()
   #position: string | undefined
   #running: Promise<void> | undefined

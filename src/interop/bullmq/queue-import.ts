@@ -90,7 +90,7 @@ async function move(
   const moved = { waiting: 0, prioritized: 0, delayed: 0 }
   const left = { tied: 0, unfit: 0 }
   for (const source of sources) {
-    for (let skip = 0; ; ) {
+    for (let skip = 0; ;) {
       const request = { source, skip, most: maxBatch, bytesMax: target.bytesMax, isDryRun: dryRun }
       const { seen, tied, unfit } = await redis.take(request)
       if (seen === 0) break

@@ -1,6 +1,5 @@
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { withinTrace } from '../../core/block/call-scope.ts'
@@ -64,7 +63,7 @@ export class Worker<
   /** Resolves when the outcome of the job that returned last is stored, and its event is emitted. */
   #lastEnd: Promise<unknown> | undefined
   #concurrency: number
-  #run: Deferred<void> | undefined
+  #run: PromiseWithResolvers<void> | undefined
   #isPaused = false
   #isForced = false
   #isDrained = false
@@ -119,7 +118,7 @@ export class Worker<
     if (this.#processor === undefined) throw new Error('No process function is defined.')
     if (this.isRunning()) throw new Error('Worker is already running.')
     if (this.#isPaused || this.closing !== undefined || this.#source?.loop.closing.aborted) return
-    const run = createDeferred<void>()
+    const run = Promise.withResolvers<void>()
     this.#run = run
     try {
       await this.#opened

@@ -111,7 +111,7 @@ test('a snapshot has the topics and sharded stores of other nodes too, and count
   stream.send({})
   let size = 0
   async function* pieces(): AsyncGenerator<Uint8Array> {
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const { blob, remainingBytes } = await stream.next()
       size += blob.byteLength
       isLast = remainingBytes === 0

@@ -77,7 +77,7 @@ async function hashAt(call: EtcdCall, requestedRevision: number) {
   const { node, world } = call.endpoint.endpointHost
   const revision = requestedRevision > 0 ? capped(requestedRevision) : node.host.model.revision
   const digest = new StateDigest()
-  for (let key = clientKeysStart; ; ) {
+  for (let key = clientKeysStart; ;) {
     const { kvs, more } = node.host.model.range({ key, end: null, revision, limit: keysHashedPerTurn })
     for (const kv of kvs) digest.addVersion(kv)
     if (!more) break

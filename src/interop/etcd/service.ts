@@ -141,7 +141,7 @@ function leaderComes(endpoint: EtcdEndpoint, { signal }: GrpcCall): Promise<bool
 }
 
 async function endWithoutLeader(endpoint: EtcdEndpoint, grpc: GrpcCall): Promise<void> {
-  for (let leaderlessChecks = 0; leaderlessChecks < maxLeaderlessChecks; ) {
+  for (let leaderlessChecks = 0; leaderlessChecks < maxLeaderlessChecks;) {
     await pause(endpoint.endpointHost.world, leaderCheckMs, grpc.signal)
     if (grpc.isEnded) return
     leaderlessChecks = hasLeader(endpoint) ? 0 : leaderlessChecks + 1

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
 import { fromRabbit, type RabbitProperties, toRabbit } from './rabbit-message.ts'
@@ -36,14 +36,14 @@ describe('content that comes from RabbitMQ', () => {
     expect(toRabbit(message, 0)).toMatchObject({ content: Buffer.from('\x1f\x8b', 'latin1'), properties })
   })
 
-  test('is the same when it goes back, whatever its type says', () => {
+  test('is the same when it goes back, whatever its type says', async () => {
     const type = fc.constantFrom(undefined, 'application/json', 'text/html', 'image/png', '', 'x')
     const bytes = fc.oneof(
       fc.uint8Array(),
       fc.json().map((text) => Buffer.from(text)),
       fc.string().map((text) => Buffer.from(text)),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         bytes,
         type,

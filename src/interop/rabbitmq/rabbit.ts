@@ -3,7 +3,6 @@
 import type { ConsumeMessage, Options } from 'amqplib'
 import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { InOrder } from '../../core/base/in-order.ts'
 import { withoutCredentials } from '../../core/base/url-text.ts'
@@ -239,7 +238,7 @@ class RabbitEnd implements BridgeEnd {
     content: Buffer,
     properties: Options.Publish,
   ): Promise<void> {
-    const confirmed = createDeferred<void>()
+    const confirmed = Promise.withResolvers<void>()
     const options = { ...properties, mandatory: true, persistent: true }
     try {
       channel.publish(exchange, routingKey, content, options, (error: unknown) =>

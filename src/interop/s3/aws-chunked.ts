@@ -18,12 +18,12 @@ export async function* awsChunks(
 ): AsyncGenerator<Uint8Array, ReadonlyMap<string, string>> {
   const input = new BodyReader(body[Symbol.asyncIterator]())
   try {
-    for (let size = 1; size > 0; ) {
+    for (let size = 1; size > 0;) {
       const [, hex, signature = ''] = chunkHead.exec(await input.line()) ?? []
       if (hex === undefined) throw malformed('a chunk must begin with its size')
       size = Number.parseInt(hex, 16)
       const hash = checkNext && createHash('sha256')
-      for (let left = size; left > 0; ) {
+      for (let left = size; left > 0;) {
         const bytes = await input.take(left)
         left -= bytes.length
         hash?.update(bytes)

@@ -152,7 +152,7 @@ export class Conversation implements Client {
   async #runTogether(run: readonly Call[]): Promise<void> {
     const minPlanned = 64
     const growth = 4
-    for (let done = 0, length = run.length; done < run.length && !this.isClosed; ) {
+    for (let done = 0, length = run.length; done < run.length && !this.isClosed;) {
       const answers = await this.#answersTo(run.slice(done, done + length))
       for (const answer of answers) this.#reply(run[done++] as Call, answer)
       this.#connection.outbox.flush()

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
@@ -83,7 +82,11 @@ describe('a session', () => {
   test('moves to another node with its ephemeral nodes, and a delayed write of the old connection is refused', async () => {
     const bed = await openBed({ nodes: 3 })
     const old = await WireClient.open(dial(bed, 0))
-    const [held, release, sent] = [createDeferred<void>(), createDeferred<void>(), createDeferred<unknown>()]
+    const [held, release, sent] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<unknown>(),
+    ]
     const take = vi.spyOn(EndpointHost.prototype, 'take')
     await old.create('/mine', 1)
     const [{ value }] = take.mock.results as [{ type: 'return'; value: CallerStore }]
@@ -148,7 +151,7 @@ describe('renewals', () => {
   }
 
   test('an answer waits until the lease is known to last a whole timeout beyond it', async () => {
-    const confirmed = createDeferred<void>()
+    const confirmed = Promise.withResolvers<void>()
     const { sessions, nowMs } = sessionsOn(() => confirmed.promise.then(() => [{ lease: 1, ttlMs: 1 }]), 1)
     const session = sessions[0] as Session
     const beforeMs = nowMs()

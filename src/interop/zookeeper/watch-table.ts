@@ -85,7 +85,7 @@ export class WatchTable {
     const notified = this.#notifyWatchers(eventTypes[type], path, firing, acl)
     if (path === '/') return
     const parent = parentOf(path)
-    for (let above = path; this.#recursiveCount > 0 && above !== '/'; ) {
+    for (let above = path; this.#recursiveCount > 0 && above !== '/';) {
       above = parentOf(above)
       for (const [owner, kinds] of this.#byPath.get(above) ?? []) {
         if (!(kinds & recursive) || notified.has(owner)) continue

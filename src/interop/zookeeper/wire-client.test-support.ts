@@ -2,7 +2,6 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { onTestFinished } from 'vitest'
-import { createDeferred } from '../../core/base/deferred.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
 import { EndpointFixture, type EndpointFixtureOptions } from '../endpoints/endpoint-fixture.test-support.ts'
 import { FrameSplitter, type Jute, JuteReader, type JuteValue, JuteWriter } from './jute.ts'
@@ -62,7 +61,7 @@ export class WireClient {
   /** `undefined`: the connection was closed without one. */
   welcome: JuteValue<typeof connectReply> | undefined
   lastZxid = 0
-  readonly #greeted = createDeferred<void>()
+  readonly #greeted = Promise.withResolvers<void>()
   readonly #calls: { xid: number; op: OperationName; resolve(answer: WireAnswer<never>): void }[] = []
   #xid = 0
 

@@ -11,7 +11,7 @@ const writes = /^(create|setData|setACL|delete$|multi$)/
 export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   const run = [first]
   const kind = kindOf(first)
-  for (let bytes = first.bytes; kind !== undefined && run.length < maxRunLength; ) {
+  for (let bytes = first.bytes; kind !== undefined && run.length < maxRunLength;) {
     const next = inbox.peek()
     if (next === undefined || kindOf(next) !== kind || bytes + next.bytes > maxRunBytes) break
     inbox.take(nowMs)

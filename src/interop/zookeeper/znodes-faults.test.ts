@@ -342,7 +342,7 @@ test('an endpoint that is cut off refuses nothing in a pipeline for an old versi
       return
     }
     await sleep(endpoint.world, 200)
-    for (const run = [create(`/first${endpoint.id}`), set(endpoint.id, 1)]; run.length > 0; ) {
+    for (const run = [create(`/first${endpoint.id}`), set(endpoint.id, 1)]; run.length > 0;) {
       const done = await endpoint.znodes.writeRun(callerAt(endpoint), run)
       run.splice(0, done.length)
       answers.push(...done.map(({ error }) => error))

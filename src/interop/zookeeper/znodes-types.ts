@@ -25,12 +25,7 @@ export interface ZnodeCaller {
 }
 
 export type ReadName =
-  | 'exists'
-  | 'getData'
-  | 'getChildren'
-  | 'getChildren2'
-  | 'getACL'
-  | 'getAllChildrenNumber'
+  'exists' | 'getData' | 'getChildren' | 'getChildren2' | 'getACL' | 'getAllChildrenNumber'
 export type WriteName = Exclude<Step['op'], ReadName> | 'setACL' | 'multi'
 export type WriteRequest = Extract<Request, { op: WriteName }>
 

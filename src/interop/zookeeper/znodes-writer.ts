@@ -59,7 +59,7 @@ export class TreeWriter {
     // A wide transaction may exceed the usual size limits, and lets the store number the sequential znodes.
     let isWide = true
     let { length } = run.changes
-    for (let isFresh = false; this.#world.clock.monotonicMs() < untilMs; ) {
+    for (let isFresh = false; this.#world.clock.monotonicMs() < untilMs;) {
       const { plan, outcomes, nowMs } = this.#plan(run, length)
       if (plan === undefined && isFresh) return { outcomes, nowMs, revision: this.#replica.revision }
       if (plan !== undefined) {

@@ -3,7 +3,6 @@
 // `unavailable`.
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
@@ -66,7 +65,7 @@ export class ZooKeeperClient {
   /** The calls in flight, in the order in which their replies come. */
   readonly #calls: Call[] = []
   readonly #lost = new AbortController()
-  #opening: Deferred<void> | undefined = createDeferred()
+  #opening: PromiseWithResolvers<void> | undefined = Promise.withResolvers()
   #sessionId = 0n
   #xid = 0
   #timer: Timer

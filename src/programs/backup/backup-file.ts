@@ -50,7 +50,7 @@ async function writeAll(
 export async function* fileBytes(disk: Disk, path: string): AsyncGenerator<Uint8Array, void, undefined> {
   const file = await disk.open(path)
   try {
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const bytes = await file.read(offset, readBytes)
       if (bytes.byteLength === 0) return
       yield bytes

@@ -7,6 +7,7 @@ import { streamedBody } from '../http/request-body.ts'
 import type { Visitor } from './console-guard.ts'
 import type { FetchConsoleOptions, MountConsoleOptions } from './console-options.ts'
 import { MountedConsole, type MountedRequest } from './mounted-console.ts'
+import { currentRoute, type HonoRouted } from '../../frameworks/hono/hono-route.ts'
 
 /** The parts of Fastify's request that `authorize` can use without a type annotation. */
 interface FastifyLikeRequest {
@@ -17,9 +18,8 @@ interface FastifyLikeRequest {
 
 /** The parts of Hono's context that the console uses. */
 interface HonoLikeContext {
-  readonly req: {
+  readonly req: HonoRouted & {
     readonly raw: Request
-    readonly routePath: string
     header(name: string): string | undefined
     arrayBuffer(): Promise<ArrayBuffer>
   }
@@ -138,7 +138,8 @@ export function honoConsole<Native extends HonoLikeContext = HonoLikeContext>(
 ): (context: Native) => Promise<Response> {
   const mounted = new MountedConsole(options)
   return async (context) => {
-    const { raw: request, routePath } = context.req
+    const request = context.req.raw
+    const routePath = currentRoute(context.req) ?? ''
     if (!routePath.endsWith('*'))
       throw invalidArgument("the console's path", routePath, "a pattern that ends in '/*'")
     return await mounted.answer(await mounted.visitorOf(context), {

@@ -48,7 +48,7 @@ async function readTopic({ name: topic, partitions }: TopicSettings, log: Log): 
   for (let partition = 0; partition < partitions; partition++) {
     const { start, highWatermark, open } = await log.state({ topic, partition })
     const end = Math.min(highWatermark, ...open.map(({ offset }) => offset))
-    for (let offset = start; offset < end; ) {
+    for (let offset = start; offset < end;) {
       const { next } = await log.read({ topic, partition }, { offset })
       if (next <= offset)
         throw new Error(

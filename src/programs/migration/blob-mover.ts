@@ -157,7 +157,7 @@ export class BlobMover {
     const from = await this.#open('from')
     const to = await this.#open('to')
     let deleted = 0
-    for (let key = receiptsPrefix, more = true; more; ) {
+    for (let key = receiptsPrefix, more = true; more;) {
       const page = await this.#retrying(() =>
         store.range({ ...prefixRange(receiptsPrefix), key }, { signal }),
       )

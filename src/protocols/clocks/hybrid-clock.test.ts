@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
@@ -72,8 +72,8 @@ describe('hybrid logical clock (Kulkarni et al. 2014)', () => {
     }
   })
 
-  test('only grows while the wall clock steps by hours, back and forth', () => {
-    fc.assert(
+  test('only grows while the wall clock steps by hours, back and forth', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 4e12 }), { minLength: 2, maxLength: 50 }), (walls) => {
         const clock = new HybridClock()
         const stamps = walls.map((wallMs) => clock.now(wallMs))
@@ -128,8 +128,8 @@ describe('hybrid logical clock (Kulkarni et al. 2014)', () => {
     expect(new HybridClock({ last }).now(4_000) > last).toBe(true)
   })
 
-  test('its text sorts like the timestamp, and brings it back', () => {
-    fc.assert(
+  test('its text sorts like the timestamp, and brings it back', async () => {
+    await fc.assert(
       fc.property(
         fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
         fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
@@ -50,8 +50,8 @@ describe('vector clock (Fidge 1988, Mattern 1989)', () => {
     }
   })
 
-  test('merge is the least upper bound: commutative, associative, idempotent', () => {
-    fc.assert(
+  test('merge is the least upper bound: commutative, associative, idempotent', async () => {
+    await fc.assert(
       fc.property(clocks, clocks, clocks, (a, b, c) => {
         const both = a.merge(b)
         expect(both.encode()).toEqual(b.merge(a).encode())
@@ -71,8 +71,8 @@ describe('vector clock (Fidge 1988, Mattern 1989)', () => {
     expect([...clock.entries()]).toEqual([['a', 1]])
   })
 
-  test('its bytes are few, and bring back the same clock', () => {
-    fc.assert(
+  test('its bytes are few, and bring back the same clock', async () => {
+    await fc.assert(
       fc.property(clocks, (clock) => {
         const decoded = VectorClock.decode(clock.encode())
         expect(decoded.compare(clock)).toBe('equal')
@@ -84,7 +84,7 @@ describe('vector clock (Fidge 1988, Mattern 1989)', () => {
     expect(JSON.stringify(twenty).length).toBeGreaterThan(20 * 16)
   })
 
-  test('bytes that are no clock are refused as corrupt', () => {
+  test('bytes that are no clock are refused as corrupt', async () => {
     const good = VectorClock.of({ a: 1, b: 300 }).encode()
     for (let cut = 0; cut < good.length; cut++)
       expect(() => VectorClock.decode(good.subarray(0, cut))).toThrowError(
@@ -100,7 +100,7 @@ describe('vector clock (Fidge 1988, Mattern 1989)', () => {
       expect(() => VectorClock.decode(Uint8Array.from(bytes))).toThrowError(
         expect.objectContaining({ code: 'corrupt' }),
       )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           expect(VectorClock.decode(bytes).encode()).toEqual(bytes)
@@ -138,8 +138,8 @@ describe('pruning of departed nodes', () => {
     }
   })
 
-  test('commutes with merge, so clocks go on as if nothing had been pruned', () => {
-    fc.assert(
+  test('commutes with merge, so clocks go on as if nothing had been pruned', async () => {
+    await fc.assert(
       fc.property(clocks, clocks, clocks, (a, b, c) => {
         const departures = new Departures([
           { node: 'a', finalCount: 4 },

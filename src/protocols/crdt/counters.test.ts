@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { GrowOnlyCounter } from './grow-only-counter.ts'
 import { PositiveNegativeCounter } from './positive-negative-counter.ts'
@@ -61,8 +61,8 @@ describe.each([
   ['grow-only counter (Shapiro et al. 2011, specification 6)', GrowOnlyCounter],
   ['positive-negative counter (Shapiro et al. 2011, specification 7)', PositiveNegativeCounter],
 ] as const)('%s', (_, kind) => {
-  test('merge is commutative, associative and idempotent', () => {
-    fc.assert(
+  test('merge is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const [a, b, c] = play(kind, list).counters as [Counter, Counter, Counter]
         const bytes = (counter: Counter): Uint8Array => counter.encode()
@@ -73,8 +73,8 @@ describe.each([
     )
   })
 
-  test('replicas that have heard of everything agree on the sum, however messages went before', () => {
-    fc.assert(
+  test('replicas that have heard of everything agree on the sum, however messages went before', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const { counters, sum } = play(kind, list)
         const all = counters.map((counter) => counter.encode())
@@ -86,8 +86,8 @@ describe.each([
     )
   })
 
-  test('deltas alone bring the same, and pass on what came from others', () => {
-    fc.assert(
+  test('deltas alone bring the same, and pass on what came from others', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const [source, ...others] = play(
           kind,
@@ -118,7 +118,7 @@ describe.each([
     expect([counter.value, counter.takeDelta()]).toEqual([0n, undefined])
   })
 
-  test('foreign bytes are refused as corrupt, and change nothing', () => {
+  test('foreign bytes are refused as corrupt, and change nothing', async () => {
     const source = new kind('a')
     source.increment(1_000_000)
     const good = source.encode()
@@ -130,7 +130,7 @@ describe.each([
     expect(() => counter.merge(Uint8Array.from([...good, 0]))).toThrowError(
       expect.objectContaining({ code: 'corrupt' }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
         try {
           const fresh = new kind('c')

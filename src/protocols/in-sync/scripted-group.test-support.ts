@@ -163,7 +163,7 @@ export class ScriptedGroup {
 
   /** Everything happens that can without time passing. */
   settle(): void {
-    for (let steps = -1; steps !== this.judge.steps; ) {
+    for (let steps = -1; steps !== this.judge.steps;) {
       steps = this.judge.steps
       for (const id of this.running) if (!this.stalledDisks.has(id)) this.persist(id)
       for (const message of this.network.splice(0)) if (!this.isLost(message)) this.deliver(message)

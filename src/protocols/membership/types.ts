@@ -267,12 +267,7 @@ export const swimDefaults = {
 } as const satisfies Partial<SwimOptions>
 
 type SwimTime =
-  | 'slowMs'
-  | 'stallMs'
-  | 'degradedHoldMs'
-  | 'recoveredMs'
-  | 'syncIntervalMs'
-  | 'reconnectIntervalMs'
+  'slowMs' | 'stallMs' | 'degradedHoldMs' | 'recoveredMs' | 'syncIntervalMs' | 'reconnectIntervalMs'
 
 /** Derives the other times. The defaults give 250 ms, 250 ms, 10 s, 60 s, 30 s and 5 s. */
 export function swimTimes(

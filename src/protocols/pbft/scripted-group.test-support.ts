@@ -69,7 +69,7 @@ export class ScriptedGroup {
   }
 
   run(ms: number, each?: () => void): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += 100
       each?.()
       for (const id of this.#voters) this.step(id, { type: 'tick' })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesFromText } from '../../core/base/bytes.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -63,8 +63,8 @@ describe('configurations', () => {
     expect(isAlthingError(thrown, 'corrupt')).toBe(true)
   })
 
-  test('are reached by steps of which each quorum meets each of the next, and end as asked for', () => {
-    fc.assert(
+  test('are reached by steps of which each quorum meets each of the next, and end as asked for', async () => {
+    await fc.assert(
       fc.property(targets, targets, (current, target) => {
         const first = stepTowards(current, target)
         const last = isJoint(first) ? leaveJoint(first) : first

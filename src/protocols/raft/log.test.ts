@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { RaftLog } from './log.ts'
 import { entry } from './raft-driver.test-support.ts'
@@ -47,9 +47,9 @@ describe('log', () => {
     expect(() => restore(entriesOf(7, [2]))).toThrow('no gap between snapshot and log')
   })
 
-  test('agrees with a plain list, whatever is appended, cut off at either end, or asked', () => {
+  test('agrees with a plain list, whatever is appended, cut off at either end, or asked', async () => {
     const action = fc.tuple(fc.constantFrom('append', 'truncate', 'compact'), fc.nat(9))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
         const log = new RaftLog(0, 0)
         let terms: number[] = []

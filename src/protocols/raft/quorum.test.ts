@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Quorum, type VoteOutcome } from './quorum.ts'
 
@@ -18,8 +18,8 @@ function naiveOutcome(votes: readonly (boolean | undefined)[]): VoteOutcome {
 const votersOf = (count: number) => Array.from({ length: count }, (_, at) => at * 7 + 3)
 
 describe('quorum', () => {
-  test('acknowledges what the definition says, for any values', () => {
-    fc.assert(
+  test('acknowledges what the definition says, for any values', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(12), { minLength: 1, maxLength: 9 }), (values) => {
         const voters = votersOf(values.length)
         const quorum = new Quorum({ voters })
@@ -31,9 +31,9 @@ describe('quorum', () => {
     )
   })
 
-  test('decides votes as the definition says', () => {
+  test('decides votes as the definition says', async () => {
     const vote = fc.constantFrom(true, false, undefined)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(vote, { minLength: 1, maxLength: 9 }), (votes) => {
         const voters = votersOf(votes.length)
         const cast = new Map<number, boolean>([[1_000, true]])
@@ -44,11 +44,11 @@ describe('quorum', () => {
     )
   })
 
-  test('a joint configuration takes a majority of each set, whatever the sets share', () => {
+  test('a joint configuration takes a majority of each set, whatever the sets share', async () => {
     const members = [1, 2, 3, 4, 5, 6, 7]
     const set = fc.subarray(members, { minLength: 1 })
     const vote = fc.constantFrom(true, false, undefined)
-    fc.assert(
+    await fc.assert(
       fc.property(
         set,
         set,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { jumpHash } from './jump-hash.ts'
 import { createKeyHash, type KeyHash } from './key-hash.ts'
@@ -43,12 +43,12 @@ describe('rendezvous hashing', () => {
     })
   })
 
-  test('a change moves only keys of, or to, the member that changed, whatever the weights', () => {
+  test('a change moves only keys of, or to, the member that changed, whatever the weights', async () => {
     const weighted = fc.array(fc.double({ min: 0.01, max: 100, noNaN: true }), {
       minLength: 1,
       maxLength: 12,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(weighted, fc.double({ min: 0.01, max: 100, noNaN: true }), (weights, another) => {
         const rendezvous = new Rendezvous(hash)
         weights.forEach((weight, i) => rendezvous.add(`node-${i}`, weight))
@@ -64,8 +64,8 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('owners are distinct, begin with the owner, and the next inherits', () => {
-    fc.assert(
+  test('owners are distinct, begin with the owner, and the next inherits', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.integer({ min: 0, max: 12 }), (key, count) => {
         const rendezvous = rendezvousOf(names(8).toReversed())
         const owners = rendezvous.owners(key, count)
@@ -124,7 +124,7 @@ describe('jump consistent hash', () => {
     expect(jumpHash(BigInt(key), buckets)).toBe(expected)
   })
 
-  test('is the algorithm of the paper, compared with its text in 64-bit arithmetic', () => {
+  test('is the algorithm of the paper, compared with its text in 64-bit arithmetic', async () => {
     const paper = (start: bigint, buckets: number): number => {
       let [key, b, j] = [start, -1, 0]
       while (j < buckets) {
@@ -135,7 +135,7 @@ describe('jump consistent hash', () => {
       return b
     }
     const key = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n })
-    fc.assert(
+    await fc.assert(
       fc.property(key, fc.integer({ min: 1, max: 2 ** 31 - 1 }), (start, buckets) => {
         expect(jumpHash(start, buckets)).toBe(paper(start, buckets))
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import xxhash from 'xxhash-wasm'
@@ -40,7 +40,7 @@ describe('key hash of short texts', () => {
   test('is that of the reference, whatever the characters and the length', async () => {
     const { h32 } = await xxhash()
     const texts = fc.oneof(fc.string({ maxLength: 120 }), fc.string({ unit: 'binary', maxLength: 40 }))
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         expect(hash(text)).toBe(h32(text))
       }),
@@ -141,8 +141,8 @@ describe('hash ring', () => {
     expect(ring.members().get('node-0')).toBe(3)
   })
 
-  test('the owners of a key are distinct, start with its owner, and the next inherits when the first leaves', () => {
-    fc.assert(
+  test('the owners of a key are distinct, start with its owner, and the next inherits when the first leaves', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.integer({ min: 1, max: 12 }), (key, count) => {
         const ring = ringOf(names(8))
         const owners = ring.owners(key, count)
@@ -156,11 +156,11 @@ describe('hash ring', () => {
     )
   })
 
-  test('the owner is that of the first point at or after the key, going round: compared with a plain search', () => {
+  test('the owner is that of the first point at or after the key, going round: compared with a plain search', async () => {
     // A key is its own place; a point "m#i" stands where the seeds say. In steps as wide as a place, in which no two of them fall.
     const step = 2 ** 14
     const places = fc.array(fc.integer({ min: 0, max: 1_000 }), { minLength: 1, maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(places, fc.integer({ min: 0, max: 1_001 }), (seeds, place) => {
         const ring = new HashRing(
           (text) => step * (text.includes('#') ? (seeds[Number.parseInt(text, 10)] as number) : Number(text)),

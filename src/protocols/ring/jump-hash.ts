@@ -22,7 +22,7 @@ export function jumpHash(key: number | bigint, buckets: number): number {
   let high = typeof key === 'bigint' ? Number((key >> 32n) & 0xffffffffn) : Math.floor(key / 2 ** 32)
   let low = typeof key === 'bigint' ? Number(key & 0xffffffffn) : key % 2 ** 32
   let bucket = 0
-  for (let next = 0; next < buckets; ) {
+  for (let next = 0; next < buckets;) {
     bucket = next
     // The paper's `key = key * multiplier + 1`, in 32-bit halves, since bigints are slow.
     const carried = highOfProduct(low, multiplierLow)

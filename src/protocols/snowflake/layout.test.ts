@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   composeSnowflake,
@@ -23,7 +23,7 @@ const layouts = fc
 
 const below = (bits: number) => fc.integer({ min: 0, max: 2 ** bits - 1 })
 
-test('what is composed is parsed back, from the bigint and from the text, in every layout', () => {
+test('what is composed is parsed back, from the bigint and from the text, in every layout', async () => {
   const cases = layouts.chain((layout) =>
     fc.record({
       layout: fc.constant(layout),
@@ -33,7 +33,7 @@ test('what is composed is parsed back, from the bigint and from the text, in eve
       sequence: below(layout.sequenceBits),
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(cases, ({ layout, ...parts }) => {
       const id = composeSnowflake(layout, parts)
       expect(parseSnowflake(id, layout)).toEqual(parts)
@@ -42,9 +42,9 @@ test('what is composed is parsed back, from the bigint and from the text, in eve
   )
 })
 
-test('texts sort as the ids do', () => {
+test('texts sort as the ids do', async () => {
   const ids = fc.bigInt({ min: 0n, max: snowflakeMax })
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, (a, b) => {
       expect(snowflakeText(a) < snowflakeText(b)).toBe(a < b)
       expect(snowflakeText(a)).toHaveLength(19)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { longMs, SegmentBuffer, shortMs } from './segment-buffer.ts'
 
@@ -31,14 +31,14 @@ test('the step doubles after less than 15 minutes, halves after more than 30, st
   expect([stepAfter(longMs + 1), stepAfter(longMs + 1), stepAfter(longMs + 1)]).toEqual([200, 100, 100])
 })
 
-test('gives every id of every segment once, in order', () => {
-  fc.assert(
+test('gives every id of every segment once, in order', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1, maxLength: 20 }), (sizes) => {
       const buffer = new SegmentBuffer({ min: 1, max: 50 })
       const given: bigint[] = []
       let first = 0
       for (const size of sizes) {
-        for (let id = buffer.wantsMore ? undefined : buffer.next(); id !== undefined; ) {
+        for (let id = buffer.wantsMore ? undefined : buffer.next(); id !== undefined;) {
           given.push(id)
           id = buffer.wantsMore ? undefined : buffer.next()
         }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { layoutOf, parseSnowflake } from './layout.ts'
 import { type OnClockBack, SnowflakeSequence } from './sequence.ts'
@@ -73,7 +73,7 @@ describe('snowflake sequence', () => {
     expect(sequence.refusal.kind).toBe('out-of-range')
   })
 
-  test('whatever the clock shows, ids grow, and lie in the window they were given in', () => {
+  test('whatever the clock shows, ids grow, and lie in the window they were given in', async () => {
     const steps = fc.array(
       fc.oneof(
         { weight: 20, arbitrary: fc.integer({ min: -5, max: 8 }).map((by) => ({ by })) },
@@ -83,7 +83,7 @@ describe('snowflake sequence', () => {
       ),
       { maxLength: 200 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         steps,
         fc.constantFrom('wait' as const, 'borrow' as const, 'throw' as const),

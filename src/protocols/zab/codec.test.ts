@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { encodeConfiguration } from '../raft/configuration.ts'
 import type { Entry } from '../raft/types.ts'
@@ -48,7 +48,7 @@ test.each<[string, Partial<Entry>]>([
   ).toBeUndefined()
 })
 
-test('damaged bytes are another frame in its one form, or the machine drops them', () => {
+test('damaged bytes are another frame in its one form, or the machine drops them', async () => {
   const damaged = fc
     .tuple(
       fc.constantFrom(...frames),
@@ -60,7 +60,7 @@ test('damaged bytes are another frame in its one form, or the machine drops them
       return bytes
     })
   const { machine: zab } = Ensemble.established(2).at(1)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 40 })), (data) => {
       const frame = decodeFrame(data)
       if (frame !== undefined) expect(Buffer.compare(encodeFrame(frame), data)).toBe(0)

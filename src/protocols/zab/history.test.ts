@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RaftLog } from '../raft/log.ts'
 import { epochEnds, lastCommonIndex } from './history.ts'
@@ -10,10 +10,10 @@ const logOf = (terms: readonly number[]): RaftLog =>
     terms.map((term, at) => ({ index: at + 1, term, kind: 'empty', data: new Uint8Array(0) })),
   )
 
-test('the ends of its epochs tell exactly where a history leaves another', () => {
+test('the ends of its epochs tell exactly where a history leaves another', async () => {
   // Each leader keeps a prefix of an earlier history, and adds proposals of its own epoch.
   const epochs = fc.array(fc.tuple(fc.nat(), fc.nat(), fc.integer({ min: 1, max: 3 })), { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(epochs, fc.array(fc.nat(), { minLength: 6, maxLength: 6 }), (steps, draws) => {
       const histories: number[][] = [[]]
       const prefixOf = (which: number, length: number): number[] => {

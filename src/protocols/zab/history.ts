@@ -5,7 +5,7 @@ import type { LogPosition } from '../raft/types.ts'
 /** The last zxid of each epoch in the log, newest first, back to the epoch of `commitIndex`. */
 export function epochEnds(log: RaftLog, commitIndex: number): LogPosition[] {
   const ends: LogPosition[] = []
-  for (let index = log.lastIndex; ; ) {
+  for (let index = log.lastIndex; ;) {
     const term = log.term(index) as number
     ends.push({ term, index })
     const firstIndex = log.firstIndexOfTerm(term)

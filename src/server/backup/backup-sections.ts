@@ -27,7 +27,7 @@ export async function* chunksOf(
   node: CalledNode,
   id: number,
 ): AsyncGenerator<[Uint8Array, 'data' | 'frames'], void, undefined> {
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const { data, frames, done } = answerFields(await node.operate('backup.read', { id, offset }))
     if (!(data instanceof Uint8Array)) throw malformed('data in the reply to a backup request')
     if (done === true) return

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import type { Operation } from '../history/operation.ts'
@@ -109,9 +109,9 @@ const modelsTried = [...modelNames.filter((name) => name !== 'transactions'), 'k
 describe.each(modelsTried)('model %s', (name) => {
   const model = modelByName(name.replace(' with appends', '')) as AnySequentialModel
 
-  test('agrees with the definition tried out on every order, on executions as they were and with a result changed', () => {
+  test('agrees with the definition tried out on every order, on executions as they were and with a result changed', async () => {
     const verdicts = { ok: 0, violation: 0 }
-    fc.assert(
+    await fc.assert(
       fc.property(execution(name), (history) => {
         const expected = isLinearizableByBruteForce(model, history) ? 'ok' : 'violation'
         const { verdict } = check(model, history)
@@ -125,8 +125,8 @@ describe.each(modelsTried)('model %s', (name) => {
     expect(Math.min(verdicts.ok, verdicts.violation)).toBeGreaterThan(40)
   })
 
-  test('accepts what really happened in one order', () => {
-    fc.assert(
+  test('accepts what really happened in one order', async () => {
+    await fc.assert(
       fc.property(execution(name, false), (history) => {
         expect(check(model, history).verdict).toBe('ok')
       }),

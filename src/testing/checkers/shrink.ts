@@ -74,7 +74,7 @@ class Shrinker<State, Op> {
     let size = Math.max(1, kept.length >>> 1)
     while (this.#clock.monotonicMs() < this.#endsAt) {
       const before = kept.length
-      for (let start = 0; start < kept.length; ) {
+      for (let start = 0; start < kept.length;) {
         const shorter = this.#without(kept, start, start + size)
         if (shorter.length < kept.length && this.fails(shorter)) kept = shorter
         else start += size

@@ -140,7 +140,7 @@ class Run {
       nextValue: () => `v${++this.#values}`,
     })
     const { callsPerClient = 100, keys = 4 } = this.#options
-    for (let left = callsPerClient; left > 0; ) {
+    for (let left = callsPerClient; left > 0;) {
       try {
         await callOnce(calls, random, keys)
       } catch (error) {

@@ -94,7 +94,7 @@ export class LogScene extends Stage<Log> {
   /** All records that can be read now, by default from the start. */
   async records(of: Partition, from?: number): Promise<LogRecord[]> {
     const all: LogRecord[] = []
-    for (let offset = from ?? (await this.log.state(of)).start; ; ) {
+    for (let offset = from ?? (await this.log.state(of)).start; ;) {
       const { records, next, highWatermark } = await this.log.read(of, { offset })
       check.ok(next >= offset && next <= highWatermark, `${offset} <= next ${next} <= ${highWatermark}`)
       for (const record of records) {

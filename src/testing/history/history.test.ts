@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { formatHistory, type HistoryEvent } from './event.ts'
@@ -106,7 +106,7 @@ describe('parsing', () => {
     expect(parseHistory(line({ ...call, value }))).toHaveLength(1)
   })
 
-  test('whatever the text, it ends in operations or in an error that names a line', () => {
+  test('whatever the text, it ends in operations or in an error that names a line', async () => {
     const member = fc.oneof(fc.jsonValue(), fc.constantFrom('call', 'return', 'ok', 'unknown', 'p', 1))
     const names = fc.constantFrom(
       'process',
@@ -124,7 +124,7 @@ describe('parsing', () => {
       fc.dictionary(names, member).map(line),
       fc.constantFrom(line(call), line(end), line({ ...end, outcome: 'unknown' })),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(lines, { maxLength: 6 }), fc.nat(200), (all, cut) => {
         const text = all.join('\n')
         for (const candidate of [text, text.slice(0, cut)]) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { DataReader } from './data-reader.ts'
@@ -117,8 +117,8 @@ describe('values', () => {
     expect(first(text, 'EDN')).toEqual(value)
   })
 
-  test('JSON is read as JSON.parse reads it', () => {
-    fc.assert(
+  test('JSON is read as JSON.parse reads it', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 4, stringUnit: 'binary' }), (value) => {
         const text = JSON.stringify(value, null, 1)
         // Long integers are kept as texts.
@@ -130,13 +130,13 @@ describe('values', () => {
   })
 })
 
-test('a damaged file is read, or refused with a line', () => {
+test('a damaged file is read, or refused with a line', async () => {
   const piece = fc.oneof(
     fc.constantFrom(...'[](){}"\\;#:\n ', '#_', '#{', ':txn', 'nil'),
     fc.string({ unit: 'binary', maxLength: 3 }),
   )
   const damage = fc.array(fc.tuple(fc.nat(700), fc.nat(12), piece), { minLength: 1, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...files), damage, (file, edits) => {
       let text: string = file[2]
       for (const [at, cut, put] of edits) text = text.slice(0, at) + put + text.slice(at + cut)

@@ -27,9 +27,9 @@ export function shrink(scenario: Scenario): Scenario | undefined {
   }
   endEarly()
   // Halves first, then quarters, and single actions until none can go.
-  for (let size = Math.ceil(scenario.actions.length / 2); size > 0; ) {
+  for (let size = Math.ceil(scenario.actions.length / 2); size > 0;) {
     const before = kept
-    for (let start = 0; start < kept.scenario.actions.length; )
+    for (let start = 0; start < kept.scenario.actions.length;)
       if (!tryOut({ actions: kept.scenario.actions.toSpliced(start, size) })) start += size
     if (size === 1) endEarly()
     if (size > 1 || kept === before) size = Math.floor(size / 2)

@@ -7,8 +7,7 @@ interface PureMachine<Event, Effect> {
 }
 
 type NetworkEvent<Message> =
-  | { readonly type: 'tick' }
-  | { readonly type: 'receive'; readonly message: Message }
+  { readonly type: 'tick' } | { readonly type: 'receive'; readonly message: Message }
 
 /** Runs pure state machines on a simulated network. Each gets its messages, and a tick at its deadline. */
 export abstract class MachineGroup<

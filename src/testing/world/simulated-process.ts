@@ -1,5 +1,4 @@
 import { assert } from '../../core/base/assert.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { SimulatedClock } from './simulated-clock.ts'
 import { SimulatedDisk } from './simulated-disk.ts'
@@ -51,7 +50,7 @@ export type CrashKind = 'power' | 'kill'
 interface Incarnation {
   readonly main: SimulatedLoop
   readonly loops: Set<SimulatedLoop>
-  readonly exited: Deferred<ProcessExit>
+  readonly exited: PromiseWithResolvers<ProcessExit>
 }
 
 /** A simulated machine that runs one process. Only its disk, clock and name survive a crash. */
@@ -122,7 +121,7 @@ export class SimulatedProcess {
   start(): void {
     assert(this.#incarnation === undefined, 'the process is running already', { name: this.name })
     this.#simulation.record('process', this.name, 'start')
-    const exited = createDeferred<ProcessExit>()
+    const exited = Promise.withResolvers<ProcessExit>()
     this.#exited = exited.promise
     this.#startCount++
     const loops = new Set<SimulatedLoop>()

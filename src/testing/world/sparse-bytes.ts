@@ -80,7 +80,7 @@ interface Piece {
 
 function piecesOf(start: number, end: number): Piece[] {
   const pieces: Piece[] = []
-  for (let position = start; position < end; ) {
+  for (let position = start; position < end;) {
     const number = Math.floor(position / pageBytes)
     const from = position - number * pageBytes
     const to = Math.min(pageBytes, end - number * pageBytes)

@@ -106,7 +106,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     }
     const writing = Promise.all([write(old, 'a'), write(store, 'b')]).finally(() => (isWriting = false))
     const all = { op: 'range', ...prefixRange('k/'), keysOnly: true } as const
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       isLast = !isWriting
       const [counted, listed] = (await store.txn({ then: [{ ...all, countOnly: true }, all] })).replies
       expect(counted).toMatchObject({ count: listed?.op === 'range' && listed.kvs.length })

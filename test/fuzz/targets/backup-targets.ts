@@ -97,7 +97,7 @@ function forged(valid: Buffer): FuzzTarget {
 
 function unsealed(backup: Buffer): Buffer {
   const blocks: Buffer[] = []
-  for (let at = backupHeadBytes; at < backup.length; ) {
+  for (let at = backupHeadBytes; at < backup.length;) {
     const length = backup.readUInt32LE(at)
     const head = Buffer.alloc(3)
     head[0] = backup[at + 4] as number

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, inject, onTestFailed, onTestFinished, test } from 'vitest'
 import { type ChatRequest, startScriptedModel } from '../../../apps/starter/agents/src/scripted-model.ts'
-import { createDeferred } from '../../../src/core/base/deferred.ts'
 import { TestBrowser } from '../../browser/browser.test-support.ts'
 import { PostgresServer } from '../../engines/servers/postgres-server.ts'
 import { killAllChildren } from '../../processes/support/child.ts'
@@ -72,7 +71,7 @@ test('an agent goes on after an operator has cancelled, terminated or restarted 
 /** Every call gets different text. The last word waits for `release`, so that a fault hits all turns mid-answer. */
 class SlowModel {
   readonly calls = new Map<string, { readonly caller: string; readonly answer: string }[]>()
-  release = createDeferred<void>()
+  release = Promise.withResolvers<void>()
   count = 0
 
   async *answer({ model, messages }: ChatRequest): AsyncGenerator<string> {
@@ -122,7 +121,7 @@ async function takeTurn<T>(
   turn: number,
   fault: () => Promise<T>,
 ): Promise<T> {
-  model.release = createDeferred()
+  model.release = Promise.withResolvers()
   await page.getByLabel('Question').fill(`browser ${turn}`)
   await page.getByRole('button', { name: 'Send' }).click()
   await page.locator('.answer:not(:empty)').nth(turn).waitFor()

@@ -1,10 +1,9 @@
 // A project from `nest new`, with the test script and the configuration that it generates.
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { afterAll, expect, inject, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../../processes/support/scratch-folder.ts'
-import { env, run } from '../user-folder.ts'
+import { run } from '../user-folder.ts'
 import { writeFiles } from './projects.ts'
-import { binaryOf } from './runtimes.ts'
 
 afterAll(removeScratchFolders)
 
@@ -43,17 +42,15 @@ test('a job completes', async () => {
 }, 60_000)
 `
 
-// NestJS 12 consists of ES modules, which Jest can require only on Node.js 24.
 test.each([
   ['11.0.24', []],
   ['12.0.15', ['--type', 'cjs', '--no-interactive', '--skip-skills', '--no-observe']],
 ])('npm test completes a job in a project of @nestjs/cli %s', async (version, flags) => {
-  const path = `PATH=${dirname(await binaryOf('Node.js 24'))}${delimiter}${env['PATH']}`
   const parent = scratchFolder('nest')
   const create = ['new', 'app', '--skip-git', '--skip-install', '--package-manager', 'npm', ...flags]
-  await run(parent, 'env', path, 'npx', '--yes', `@nestjs/cli@${version}`, ...create)
+  await run(parent, 'npx', '--yes', `@nestjs/cli@${version}`, ...create)
   const folder = join(parent, 'app')
-  const npm = (...args: readonly string[]) => run(folder, 'env', path, 'npm', ...args)
+  const npm = (...args: readonly string[]) => run(folder, 'npm', ...args)
   await npm('install', '--no-audit', '--no-fund', inject('archive'))
   writeFiles(folder, { 'src/greeter.spec.ts': spec })
   const report = await npm('test', '--silent', '--', '--json', '--runInBand')

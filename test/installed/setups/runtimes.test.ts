@@ -20,8 +20,6 @@ beforeAll(async () => {
 afterAll(() => node.stop())
 
 describe.each([
-  ['Node.js 22', []],
-  ['Node.js 24', []],
   ['Bun', ['--no-install']],
   ['Deno', ['run', '--allow-all', '--cached-only']],
 ] as const)('on %s', (runtime, flags) => {

@@ -168,7 +168,7 @@ class JobStorm {
     const summary = (await althing.queues.overview.list()).find(({ name }) => name === stormQueue)
     const versions = new Map<string, number>()
     let { key, end } = prefixRange(effectPrefix)
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = await althing.raw.range({ key, end, limit: 10_000 })
       for (const kv of page.kvs) versions.set(kv.key.slice(effectPrefix.length), kv.version)
       more = page.more

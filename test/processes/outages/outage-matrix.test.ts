@@ -1,6 +1,5 @@
 // Each block under each kind of outage, on real servers: the table of docs/operations/outages.md.
 import { afterAll, beforeAll, describe, type ExpectStatic, type TestContext, test } from 'vitest'
-import { createDeferred } from '../../../src/core/base/deferred.ts'
 import { waitTimeoutMs } from '../../levels/level.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
 import { Outside, openShop, type Shop, verdictOf } from './shop.ts'
@@ -164,7 +163,7 @@ for (const { engine, missing, start, conditions } of troubledStores)
       const scene = new Scene(store.url, condition, context)
       await scene.start()
       const { shop, outside } = scene
-      const slowWork = createDeferred<void>()
+      const slowWork = Promise.withResolvers<void>()
       outside.slowWork = slowWork.promise
       for (const kind of ['job', 'workflow'] as const) {
         await shop.calls[kind]?.('slow')

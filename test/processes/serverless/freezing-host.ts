@@ -170,7 +170,7 @@ export class FreezingHost {
   #settle(): void {
     const { concurrency = Infinity, freezes = true } = this.#options
     const hasRoom = ({ port, invocations }: Instance) => port !== undefined && invocations.size < concurrency
-    for (let free; this.#waiting.length > 0 && (free = anyOf(this.#current.filter(hasRoom))); )
+    for (let free; this.#waiting.length > 0 && (free = anyOf(this.#current.filter(hasRoom)));)
       this.#waiting.shift()?.(free)
     const starting = this.#current.filter(({ port }) => port === undefined).length
     if (this.#waiting.length > (starting === 0 ? 0 : starting * concurrency)) this.#startInstance()

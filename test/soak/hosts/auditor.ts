@@ -13,7 +13,7 @@ for (const key of keys) await read(recorded, key)
 
 work()
 await within('the queue drains', jobs.drained())
-for (let from: string | undefined = donePrefix; from !== undefined; ) {
+for (let from: string | undefined = donePrefix; from !== undefined;) {
   const { items, more }: List<string> = await registers.list(donePrefix, { from })
   for (const { key, version } of items)
     for (let i = 0; i < version; i++) print({ stored: 'job', id: key.slice(donePrefix.length) })

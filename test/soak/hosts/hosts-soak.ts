@@ -57,7 +57,7 @@ async function runFaults(
   const faults: Record<string, number> = {}
   const recoveriesMs: number[] = []
   await Promise.all(apps.map(worksAgain))
-  for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs;) {
     for (let overlapping = random.integer(1, 3); overlapping > 0; overlapping--) {
       const { kind, hosts } = await injectFault(network, cluster, random)
       faults[kind] = (faults[kind] ?? 0) + 1

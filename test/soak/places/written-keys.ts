@@ -39,7 +39,7 @@ export class WrittenKeys {
   async problems({ raw }: Althing): Promise<string[]> {
     const missing = new Set(this.#acknowledged)
     const problems = [...this.#problems]
-    for (let from: string | undefined = 'once/'; from !== undefined; ) {
+    for (let from: string | undefined = 'once/'; from !== undefined;) {
       const { kvs, more } = await raw.range(
         { key: from, end: 'once0', keysOnly: true, limit: 5_000 },
         { timeoutMs: 60_000 },

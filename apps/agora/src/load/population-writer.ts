@@ -108,7 +108,7 @@ export class PopulationWriter {
   async #survey(population: Population, revision: number): Promise<Uint8Array> {
     const found = new Uint8Array(population.agents)
     const prefix = keys.agent('')
-    for (let key = prefix, hasMore = true; hasMore; ) {
+    for (let key = prefix, hasMore = true; hasMore;) {
       const range = { key, end: endOf(prefix), keysOnly: true, limit: 10_000 }
       const { kvs, more } = await again(() => this.#store.range(range, call))
       for (const { key: each, createRevision, modRevision } of kvs) {

@@ -8,8 +8,7 @@ import { locale } from '../../text/language.ts'
 import { t } from './text.ts'
 
 export type CacheOrder =
-  | { readonly kind: 'delete'; readonly key: string }
-  | { readonly kind: 'invalidateTag' | 'clear' }
+  { readonly kind: 'delete'; readonly key: string } | { readonly kind: 'invalidateTag' | 'clear' }
 
 /** Asks before entries are deleted. */
 export function CacheDialog({

@@ -8,7 +8,7 @@ const run = runLab(decodeScenario('raft_3_1_2000_write.1200.leader.1_kill.1500.1
 
 function walk(moments: readonly Moment[], fromMs: number, direction: 1 | -1): Moment[] {
   const seen: Moment[] = []
-  for (let next = stepFrom(moments, undefined, fromMs, direction); next !== undefined; ) {
+  for (let next = stepFrom(moments, undefined, fromMs, direction); next !== undefined;) {
     seen.push(next)
     next = stepFrom(moments, next, next.atMs, direction)
   }

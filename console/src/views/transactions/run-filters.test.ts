@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { tagsIn, textOfTag } from './run-filters.ts'
 
@@ -7,9 +7,9 @@ test('typed tags are split at commas, and trimmed', () => {
   expect(tagsIn(' , ')).toEqual([])
 })
 
-test('a link finds any tag', () => {
+test('a link finds any tag', async () => {
   const tag = fc.string({ unit: fc.constantFrom('a', ',', ' ', '\\', '李'), minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(tag), (tags) => {
       expect(tagsIn(tags.map(textOfTag).join(', '))).toEqual(tags)
     }),

@@ -18,14 +18,7 @@ export type ActivationPhase =
   | 'gone'
 
 export type ActivationEvent =
-  | 'activated'
-  | 'purge'
-  | 'start'
-  | 'timeOut'
-  | 'cancel'
-  | 'retire'
-  | 'finish'
-  | 'deactivate'
+  'activated' | 'purge' | 'start' | 'timeOut' | 'cancel' | 'retire' | 'finish' | 'deactivate'
 
 export type ActivationEffect = 'openMailbox' | 'deactivateWhenStored' | 'evict' | 'runSleep'
 

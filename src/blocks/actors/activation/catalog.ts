@@ -65,7 +65,7 @@ export class Catalog {
   apply(actor: Activation, event: ActivationEvent, error?: unknown): void {
     const { phase, effects } = nextActivation(actor.phase, event)
     actor.phase = phase
-    if (effects.length > 0) for (const effect of effects) this.#perform(actor, effect, error)
+    for (const effect of effects) this.#perform(actor, effect, error)
   }
 
   /** Advances the clock by `ticks`, and deactivates the actors that were unused for over `idleTicks`. */

@@ -167,7 +167,7 @@ export class Peeker {
       const partitions = new Set(batch.map(({ partition }) => partition))
       return [...partitions].map((partition) => ({ ...guard, key: keys.fence(partition) }))
     }
-    for (let at = 0, size = limitsOf(store.capabilities).txnOperationsMax; at < reads.length; ) {
+    for (let at = 0, size = limitsOf(store.capabilities).txnOperationsMax; at < reads.length;) {
       const batch = reads.slice(at, at + size)
       const then = [...new Set(batch.map(({ operation }) => operation))]
       const reply = await this.#txn(store, { compare: guardsOf(batch), then }, settings)

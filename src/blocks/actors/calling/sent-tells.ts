@@ -158,7 +158,7 @@ export class SentTells {
   /** Reads the span's remaining tells and remembers them again, with more room, so a large backlog is seldom read. */
   async #scan(partition: number, span: Span): Promise<ByActor> {
     const found: ByActor = new Map()
-    for (let key: string | undefined = span.first; key !== undefined && key <= span.last; ) {
+    for (let key: string | undefined = span.first; key !== undefined && key <= span.last;) {
       const page: RangeRequest = { key, end: `${span.last}\0`, limit: pageSize }
       const { kvs } = await this.#read(partition, page)
       for (const kv of kvs) {

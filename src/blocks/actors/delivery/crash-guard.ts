@@ -3,7 +3,6 @@
 // deletes it. Records that stay count the crashes. After several, letters run one by one, so a crash names its cause.
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { crashReason, suspectCrashes } from '../../../core/block/interrupted-work.ts'
 import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
@@ -140,7 +139,7 @@ export class CrashGuard {
 
   async #startInherited(recovery: Recovery, letter: Letter, delivery: Delivery): Promise<void> {
     const { crashes = 0, alone } = recovery.before
-    const ended = createDeferred<void>()
+    const ended = Promise.withResolvers<void>()
     const watched = endingWith(delivery, () => {
       recovery.open--
       ended.resolve()

@@ -100,7 +100,7 @@ export class Relay {
 
   /** Backs off after a step that throws or returns false. */
   async #repeat(from: Partition, isDue: () => boolean, step: () => Promise<boolean>): Promise<void> {
-    for (let failures = 0; from.isOpen && isDue(); ) {
+    for (let failures = 0; from.isOpen && isDue();) {
       const isDone = await step().catch((error: unknown) =>
         this.#silo.report("could not deliver messages to another actor's home; retrying", error),
       )

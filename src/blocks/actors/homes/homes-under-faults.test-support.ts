@@ -131,7 +131,7 @@ class Run {
     const app = this.#homes.connect(this.#app)
     const ledgers = openLedgers(app, partitions)
     const calling = Promise.all(Array.from({ length: callers }, () => this.#call(ledgers)))
-    for (const endMs = world.clock.monotonicMs() + seconds * 1_000; world.clock.monotonicMs() < endMs; )
+    for (const endMs = world.clock.monotonicMs() + seconds * 1_000; world.clock.monotonicMs() < endMs;)
       await this.#strike([
         hosts,
         hosts,

@@ -51,7 +51,7 @@ export class MoverLink {
   }
 
   async *pages(request: RangeRequest): AsyncGenerator<readonly KeyValue[]> {
-    for (let { key } = request; ; ) {
+    for (let { key } = request; ;) {
       const { kvs, more } = await retryBriefly(this.#context, () =>
         this.store.range({ ...request, key, limit: 5_000, skipCount: true }),
       )

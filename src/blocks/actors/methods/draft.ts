@@ -122,7 +122,7 @@ export class Draft {
     await unstored?.ended
     const { limit = Infinity, order } = request
     const kvs: KeyValue[] = []
-    for (let range = request, bytes = 0; ; ) {
+    for (let range = request, bytes = 0; ;) {
       const page = { ...range, limit: Math.min(10_000, limit - kvs.length) }
       const reply = await this.actor.partition.store.range(page)
       // After a stall of this process, the reply may hold the writes of the next owner.

@@ -103,7 +103,7 @@ export async function eraseWork(draft: Draft): Promise<void> {
     { only: actor.partition.index, urgency: 'deliver' },
   )
   const { key: root, end } = prefixRange(draft.key(workEntries))
-  for (let before: string | undefined = end; before !== undefined; ) {
+  for (let before: string | undefined = end; before !== undefined;) {
     const kvs = await draft.read({ key: root, end: before, order: 'descending', limit: erasedAtOnce })
     const erasures = kvs.map(async ({ key, value }) => {
       const { kind, name, id } = decode<WorkEntry>(value)

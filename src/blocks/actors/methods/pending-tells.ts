@@ -23,7 +23,7 @@ export async function discardPendingTells(draft: Draft, requestKey: string | und
   const relayed = await awaitRelayedTells(draft)
   await actor.partition.store.catchUp()
   const [request] = requestKey === undefined ? [] : await draft.read({ key: requestKey })
-  for (let key = start; ; ) {
+  for (let key = start; ;) {
     const kvs = await draft.read({ key, end, limit })
     const write = new Write(actor)
     for (const kv of kvs) {

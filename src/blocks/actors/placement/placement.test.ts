@@ -14,7 +14,7 @@ const hostOf = (id: number): LiveHost => ({
 
 /** Lets all hosts act on the same view until none has anything to do. Returns how many partitions were released. */
 function settle(hosts: readonly LiveHost[], owners: (Owner | undefined)[]): number {
-  for (let released = 0; ; ) {
+  for (let released = 0; ;) {
     const plans = hosts.map((host) => ({ host, ...planMoves({ hosts, owners }, host.id) }))
     if (plans.every(({ claim, release }) => claim.length + release.length === 0)) return released
     for (const { host, claim, release } of plans) {

@@ -65,7 +65,7 @@ async function eraseIn(place: Place, { actor, silo, owner }: Draft): Promise<voi
     const [kv] = (await read(place, { key: place.results + key.slice(index.key.length) })).kvs
     await rewrite(place, kv, () => erasedResult)
   }
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const page = await read(place, { ...index, limit: pageSize })
     owner.changes()
     await Promise.all(page.kvs.map(eraseKept))

@@ -105,7 +105,7 @@ const zero = 48
 
 /** Adds a record's receipts to their partitions. Most lines are of others, so only wanted ones are decoded. */
 export function readRecord(record: Buffer, wanted: ReadonlyMap<number, Receipts>): void {
-  for (let at = 0; at < record.length; ) {
+  for (let at = 0; at < record.length;) {
     const end = record.indexOf(newline, at)
     if (end < 0) return
     let partition = 0

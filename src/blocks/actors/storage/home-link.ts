@@ -1,6 +1,5 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { Batcher } from '../../../core/base/batcher.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { limitsOf, type Store, type TxnReply, type TxnRequest } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -9,7 +8,7 @@ import { sizeOf } from '../homes/mover-link.ts'
 type Access = 'read' | 'write'
 
 interface Entry extends Required<TxnRequest> {
-  readonly reply: Deferred<TxnReply>
+  readonly reply: PromiseWithResolvers<TxnReply>
 }
 
 /** A host takes no new work for a home that is silent for this long, so that its backlog leaves room for others. */
@@ -57,7 +56,7 @@ export class HomeLink {
 
   /** Sends a transaction, perhaps merged with others. It must be safe to apply twice, and independent of them. */
   txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): Promise<TxnReply> {
-    const reply = createDeferred<TxnReply>()
+    const reply = Promise.withResolvers<TxnReply>()
     const batcher = then.every(({ op }) => op === 'range') ? this.#reads : this.#writes
     batcher.add({ compare, then, else: otherwise, reply })
     return reply.promise

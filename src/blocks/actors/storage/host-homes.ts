@@ -127,7 +127,7 @@ export class HostHomes {
     this.#reachability = { ...this.#reachability, [name]: state }
     if (this.#isReporting) return
     this.#isReporting = true
-    for (let stored: ReachRecord | undefined; stored !== this.#reachability && !signal.aborted; ) {
+    for (let stored: ReachRecord | undefined; stored !== this.#reachability && !signal.aborted;) {
       const reach = this.#reachability
       try {
         await store.txn({ then: [putJson(kind.keys.reach(id), reach, lease.id)] })

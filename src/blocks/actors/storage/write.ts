@@ -1,6 +1,5 @@
 // The unit that `Writer` stores for an actor: changed keys, receipts of calls, and the answers that wait for them.
 import type { KeySpan } from '../../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { StoreLimits } from '../../../core/contracts/store.ts'
 import type { Operation } from '../../../core/contracts/tracing.ts'
 import type { Activation } from '../activation/activation.ts'
@@ -92,7 +91,7 @@ export class Write implements Size {
   redoCommit: Write | undefined
   /** The revision of the transaction that stored it, unless the reply was lost. */
   revision: number | undefined
-  #ended: Deferred<void> | undefined
+  #ended: PromiseWithResolvers<void> | undefined
 
   constructor(actor: Activation) {
     this.actor = actor
@@ -110,7 +109,7 @@ export class Write implements Size {
 
   /** Resolves once it is stored, refused or given up. */
   get ended(): Promise<void> {
-    return (this.#ended ??= createDeferred()).promise
+    return (this.#ended ??= Promise.withResolvers()).promise
   }
 
   end(): void {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
@@ -6,7 +6,7 @@ import { BusService } from '../bus.ts'
 import { livePrefix } from '../bus-keys.ts'
 import { type ChunkGroup, chunksOfGroups, joinedChunks } from './joined-chunks.ts'
 
-test('any chunks read back from their groups as they were written', () => {
+test('any chunks read back from their groups as they were written', async () => {
   const text = fc.string({
     unit: fc.constantFrom('"', '\\', ':', '}', '{', '\t', 'a', '\ud83e'),
     maxLength: 4,
@@ -17,7 +17,7 @@ test('any chunks read back from their groups as they were written', () => {
     .tuple(start, field, fc.array(text, { maxLength: 4 }))
     .map(([fields, name, texts]) => texts.map((each) => ({ ...fields, [name]: each })))
   let joined = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(run, fc.array(fc.oneof(text, fc.jsonValue()), { maxLength: 1 }))),
       (runs) => {

@@ -1,5 +1,4 @@
 import { describe, expect, expectTypeOf, test } from 'vitest'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import {
   eventually,
@@ -29,7 +28,7 @@ const expired = { type: 'end', id: 'end', error: 'expired' }
 
 /** Starts an attempt at stream `a` that has stored `old`, and stays open until `finish`. */
 async function begin(bus: BusService, owner: LiveOwner) {
-  const [started, done] = [createDeferred<LiveOutput>(), createDeferred<void>()]
+  const [started, done] = [Promise.withResolvers<LiveOutput>(), Promise.withResolvers<void>()]
   const failure = failureOf(
     bus.live('a').produce(owner, (output) => {
       started.resolve(output)

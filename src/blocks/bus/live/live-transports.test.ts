@@ -9,7 +9,6 @@ import { fastify } from 'fastify'
 import { Hono } from 'hono'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { createMiddleware as forExpress } from '../../../frameworks/express/index.ts'
 import { createMiddleware as forFastify } from '../../../frameworks/fastify/index.ts'
 import { createMiddleware as forHono } from '../../../frameworks/hono/index.ts'
@@ -64,7 +63,7 @@ async function start(create: CreateServer) {
   const server = await create(live, althing)
   new WebSocketServer({ server }).on('connection', (socket, request) => void live.webSocket(request, socket))
   const web = await listening(server)
-  const more = createDeferred<void>()
+  const more = Promise.withResolvers<void>()
   const produced = live.produce({}, async ({ write }) => {
     write('first')
     await more.promise

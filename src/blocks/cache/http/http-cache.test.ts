@@ -8,7 +8,6 @@ import {
 import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { waitFor } from '../../../../test/levels/wait-for.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
 import { createHttpCache, type HttpCache, type HttpCacheOptions } from './http-cache.ts'
 
@@ -103,7 +102,7 @@ describe.each([
   })
 
   test('is asked once for many requests at a time', async () => {
-    const go = createDeferred<void>()
+    const go = Promise.withResolvers<void>()
     const { ask, called } = await start(async () => {
       await go.promise
       return new Response('page', { headers: { 'cache-control': 'max-age=60' } })
@@ -162,7 +161,7 @@ describe.each([
   })
 
   test('answers several at once where responses are not for all', async () => {
-    const both = createDeferred<void>()
+    const both = Promise.withResolvers<void>()
     let here = 0
     const { ask } = await start(async () => {
       if (here > 0 && ++here === 3) both.resolve()
@@ -250,7 +249,7 @@ describe.each([
   )
 
   test('loses what it had answered, and what it is answering, when a page is changed', async () => {
-    const slow = createDeferred<void>()
+    const slow = Promise.withResolvers<void>()
     let text = 'old'
     const { ask, called } = await start(async ({ method }) => {
       if (method === 'PUT') text = 'new'
@@ -269,7 +268,7 @@ describe.each([
   })
 
   test('does not bring a deleted page back in place of the load that it has ended', async () => {
-    const slow = createDeferred<void>()
+    const slow = Promise.withResolvers<void>()
     const headers = { 'cache-control': 'max-age=60, stale-if-error=600' }
     let calls = 0
     const { ask, called } = await start(async () => {
@@ -288,7 +287,7 @@ describe.each([
   })
 
   test('loses a page with each of two changes that overlap', async () => {
-    const slow = createDeferred<void>()
+    const slow = Promise.withResolvers<void>()
     let text = 'old'
     const { ask, called } = await start(async ({ method }) => {
       if (method === 'POST') await slow.promise

@@ -1,7 +1,6 @@
 // The core of the HTTP cache. It decides whether a request is answered from storage or by the handler behind it (a
 // "load"), and lets concurrent requests share one load. A "page" is all stored responses of one URL. It does no HTTP.
 import { createHash } from 'node:crypto'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
@@ -137,7 +136,7 @@ export class PageCache {
 
   #load(request: HttpRequest, { stored, shareKey, isPassThrough = false }: LoadSettings): PageLoad {
     this.#counts.loads++
-    const finished = createDeferred<Outcome>()
+    const finished = Promise.withResolvers<Outcome>()
     const load = new PageLoad(request, {
       clock: this.#world.clock,
       maxBodyBytes: this.#options.maxBodyBytes,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LRUCache } from 'lru-cache'
 import { describe, expect, test } from 'vitest'
 import type { World } from '../../../core/contracts/world.ts'
@@ -98,13 +98,13 @@ class ListModel {
 const someKey = fc.integer({ min: 0, max: 12 }).map((number) => `key-${number}`)
 
 describe.each(['lru', 'fifo'] as const)('%s', (policy) => {
-  test('does what a plain list does', () => {
+  test('does what a plain list does', async () => {
     const step = fc.oneof(
       fc.record({ do: fc.constant('get' as const), key: someKey, weight: fc.constant(1) }),
       fc.record({ do: fc.constant('set' as const), key: someKey, weight: fc.integer({ min: 1, max: 22 }) }),
       fc.record({ do: fc.constant('delete' as const), key: someKey, weight: fc.constant(1) }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 8 }), fc.array(step, { maxLength: 200 }), (maxEntries, steps) => {
         const { cache, left } = createLogged({ policy, maxEntries, maxWeight: 20 })
         const model = new ListModel(policy === 'lru', maxEntries, 20)
@@ -123,7 +123,7 @@ describe.each(['lru', 'fifo'] as const)('%s', (policy) => {
   })
 })
 
-test('entries end when a plain table of times says so', () => {
+test('entries end when a plain table of times says so', async () => {
   const times = fc.constantFrom(5, 20, 50, Number.POSITIVE_INFINITY)
   const step = fc.record({
     do: fc.constantFrom('get', 'get', 'peek', 'has', 'set', 'delete'),
@@ -132,7 +132,7 @@ test('entries end when a plain table of times says so', () => {
     idleMs: times,
     passMs: fc.integer({ min: 0, max: 12 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const { cache, left, pass } = createLogged({})
       const model = new Map<string, { value: number; endsMs: number; idleMs: number; usedMs: number }>()
@@ -216,13 +216,13 @@ test('W-TinyLFU learns to keep the newest where only they are asked for again', 
   expect(lfu).toBeGreaterThan(0.8 * lru)
 })
 
-test('W-TinyLFU stays within its bounds and loses nothing from its account', () => {
+test('W-TinyLFU stays within its bounds and loses nothing from its account', async () => {
   const step = fc.record({
     do: fc.constantFrom('get', 'set', 'set', 'delete'),
     key: fc.integer({ min: 0, max: 40 }).map((number) => `key-${number}`),
     weight: fc.integer({ min: 1, max: 30 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 20 }), fc.array(step, { maxLength: 300 }), (maxEntries, steps) => {
       const { cache, left } = createLogged({ policy: 'lfu', maxEntries, maxWeight: 100 })
       const last = new Map<string, number>()

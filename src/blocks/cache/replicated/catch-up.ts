@@ -1,6 +1,5 @@
 // A full sync of a replicated cache with one member, which knows when it is complete. It sends the differences in
 // batches, because a full send queue drops frames. A ping after each batch confirms that it has arrived.
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { fanOut } from '../../../protocols/convergent/hash-tree.ts'
@@ -65,7 +64,7 @@ export class CatchUp {
     const leftMs = deadlineMs - world.clock.monotonicMs()
     if (this.#isBroken || leftMs <= 0) return false
     const asks = this.#options.nextAsk()
-    const answered = createDeferred<void>()
+    const answered = Promise.withResolvers<void>()
     this.#waiting = { asks, resolve: () => answered.resolve() }
     this.#options.send([...batch, ping(asks)])
     await settledWithin(world, answered.promise, Math.min(leftMs, maxAnswerMs))

@@ -1,5 +1,4 @@
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
@@ -264,7 +263,7 @@ export class ReplicatedCache<V, Read = V> {
     if (signal?.aborted === true) throw abortedError(signal)
     const asks = ++this.#requestCount
     const before = this.#replica.get(key)
-    const answered = createDeferred<void>()
+    const answered = Promise.withResolvers<void>()
     let awaitedCount = 0
     this.#awaitedAnswers.set(asks, () => {
       if (--awaitedCount <= 0) answered.resolve()

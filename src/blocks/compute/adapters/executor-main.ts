@@ -1,7 +1,6 @@
 // The entry point of an executor: a child process or thread that loads the task module and runs one task at a time.
 import { existsSync } from 'node:fs'
 import { parentPort } from 'node:worker_threads'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { TaskCall, TaskOutcome, TaskServices } from '../workers/machine.ts'
 import { failed, namesIn, perform, type Performer } from '../workers/perform.ts'
 import { errorFromJson, refusal } from '../../../core/contracts/errors.ts'
@@ -14,7 +13,7 @@ import {
 import { inputFiles } from './input-files.ts'
 
 const { moduleUrl, folders } = JSON.parse(process.env[executorVariable] as string) as ExecutorStart
-const pendingReplies = new Map<number, Deferred<unknown>>()
+const pendingReplies = new Map<number, PromiseWithResolvers<unknown>>()
 const isProcess = parentPort === null
 const startRss = process.memoryUsage.rss()
 /** The working directory that is restored after each task. The task module may change it while it loads. */
@@ -44,7 +43,7 @@ async function run(performer: Performer, call: TaskCall): Promise<void> {
       // A timer that an earlier task left behind must not write on behalf of the current task.
       if (runningTask !== controller)
         throw refusal('stale-token', 'this task attempt has ended, so its context can no longer be used')
-      const reply = createDeferred<unknown>()
+      const reply = Promise.withResolvers<unknown>()
       lastId++
       pendingReplies.set(lastId, reply)
       send({ althing: 'ask', id: lastId, method, args })

@@ -1,6 +1,5 @@
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { TaskCall, TaskOutcome, TaskServices } from '../workers/machine.ts'
 import { failed } from '../workers/perform.ts'
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
@@ -26,7 +25,7 @@ export class Executor {
   /** The child process with its descendants. Undefined if the executor is a thread. */
   readonly group: ProcessGroup | undefined
   readonly #thread: Worker | undefined
-  readonly #names = createDeferred<readonly string[] | undefined>()
+  readonly #names = Promise.withResolvers<readonly string[] | undefined>()
   readonly #ended: Promise<unknown>
   #death: TaskOutcome | undefined
   #current: { readonly services: TaskServices; end(outcome: TaskOutcome): void } | undefined

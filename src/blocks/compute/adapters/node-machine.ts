@@ -107,12 +107,9 @@ async function namesOf(
     return await untilAborted(executor.names(), signal)
   } catch (error) {
     if (signal?.aborted === true) throw error
-    const hint = errorText(error).includes('Unknown file extension')
-      ? '. TypeScript needs Node.js 22.18 or later, or a loader: node --import tsx'
-      : ''
     throw refusal(
       'invalid-argument',
-      `the tasks in ${module.moduleUrl} cannot be loaded: ${errorText(error)}${hint}`,
+      `the tasks in ${module.moduleUrl} cannot be loaded: ${errorText(error)}`,
     )
   } finally {
     await executor.kill()

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { draftChunk, type Pairs, readChunk } from './chunk-format.ts'
 import { copyItems } from './column.ts'
 import { compareKeys, type Key } from './job-definition.ts'
 import { merge } from './merge.ts'
 
-test('pairs come back as they were, in every style', () => {
+test('pairs come back as they were, in every style', async () => {
   const text = fc.oneof(
     fc.string({ unit: fc.constantFrom('a', 'ü', '\0', '\ud83d', '\ude00', '\uFEFF') }),
     fc.nat(20_000).map((length) => 'x'.repeat(length)),
@@ -15,7 +15,7 @@ test('pairs come back as they were, in every style', () => {
     fc.array(fc.tuple(text, text), { minLength: 1 }),
     fc.array(fc.tuple(fc.oneof(text, fc.integer()), mixed), { minLength: 1 }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(pairs, fc.boolean(), fc.boolean(), (all, compress, hasColumns) => {
       const given = { keys: all.map(([key]) => key), values: all.map(([, value]) => value) }
       const { keys, values } = readChunk(draftChunk(given, { compress, hasColumns }).bytes())
@@ -31,7 +31,7 @@ test('without columns, a chunk is the JSON that earlier releases read', () => {
 
 test('merging is a stable sort, wherever the batches end', async () => {
   const source = fc.tuple(fc.array(fc.constantFrom<Key>(1, 2, 'a', 'ab', 'b'), { maxLength: 60 }), fc.nat(20))
-  const property = fc.asyncProperty(fc.array(source), async (drawn) => {
+  const property = fc.property(fc.array(source), async (drawn) => {
     const sorted = drawn.map(([keys], rank) =>
       keys.toSorted(compareKeys).map((key, at) => ({ key, value: `${rank}/${at}` })),
     )

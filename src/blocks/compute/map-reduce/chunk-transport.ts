@@ -1,7 +1,6 @@
 // The protocol by which workers fetch chunks of map-reduce data from each other. A request is the text `FILE/INDEX`.
 // The reply is the encrypted chunk, or a single byte if there is none.
 import { bytesFromText } from '../../../core/base/bytes.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import type { Connection, Network, PeerKey, Timer, Timers } from '../../../core/contracts/world.ts'
 
@@ -57,7 +56,7 @@ export class ChunkClient {
   async ask(address: string, name: string, peerKey?: PeerKey): Promise<Uint8Array | undefined> {
     const link = this.#idleTo(address)[0] ?? (await this.#dial(address, peerKey))
     if (link === undefined) return undefined
-    const silent = createDeferred<undefined>()
+    const silent = Promise.withResolvers<undefined>()
     const first = this.#askOver(link, name, () => silent.resolve(undefined))
     const reply = await Promise.race([first, silent.promise])
     if (reply !== undefined || this.#isClosed) return reply
@@ -104,7 +103,7 @@ export class ChunkClient {
 
   async #askOver(link: Link, name: string, onSilent?: () => void): Promise<Uint8Array | undefined> {
     const { connection } = link
-    const answered = createDeferred<Uint8Array | undefined>()
+    const answered = Promise.withResolvers<Uint8Array | undefined>()
     link.waiting = (reply) => answered.resolve(reply)
     let timer: Timer | undefined
     const check = (count: number): void => {

@@ -68,7 +68,7 @@ export class ChunkWriter {
     const values = this.#values
     this.#keys = []
     this.#values = []
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       // A chunk a little over the target size is better than a tiny chunk for the remainder.
       const end = Math.min(keys.length, at + Math.floor(1.5 * this.#pairsPerChunk))
       const draft = draftChunk({ keys: keys.slice(at, end), values: values.slice(at, end) }, this.#style)
@@ -113,7 +113,7 @@ export class ChunkWriter {
 export async function* readSegment(fetch: TaskServices['fetch'], segment: Segment): AsyncGenerator<Chunk> {
   const prefetch = (index: number) =>
     index < segment.to ? fetch(segment, index).catch(() => undefined) : undefined
-  for (let index = segment.from, next = prefetch(index); next !== undefined; ) {
+  for (let index = segment.from, next = prefetch(index); next !== undefined;) {
     const chunk = await next
     if (chunk === undefined) throw new LostData(segment.address)
     next = prefetch(++index)

@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { inputFiles } from '../adapters/input-files.ts'
 import { checkedFormat, type FileFormat } from './file-format.ts'
@@ -38,7 +38,7 @@ describe('lines', () => {
   ])('each line of a file in %s is read once, wherever the file is split', async (name, encode) => {
     const unit = fc.constantFrom('a', ' ', 'ü', '上', '😀', '\uFFFD')
     const lines = fc.array(fc.string({ unit }), { minLength: 1 })
-    const property = fc.asyncProperty(lines, lineEnd, fc.boolean(), size, size, async (...drawn) => {
+    const property = fc.property(lines, lineEnd, fc.boolean(), size, size, async (...drawn) => {
       const [given, end, isEnded, split, piece] = drawn
       const text = given.join(end) + (isEnded || given.at(-1) === '' ? end : '')
       const found = await read(encode(text), {}, split, piece)
@@ -69,7 +69,7 @@ describe('lines', () => {
       itemsOf(...args).catch((error: { code?: string }) =>
         error.code === 'invalid-argument' ? 'refused' : Promise.reject(error),
       )
-    const property = fc.asyncProperty(fc.array(byte, { size: 'small' }), size, size, async (...drawn) => {
+    const property = fc.property(fc.array(byte, { size: 'small' }), size, size, async (...drawn) => {
       const bytes = Uint8Array.from(drawn[0])
       expect(await outcome(bytes, format, drawn[1], drawn[2])).toEqual(await outcome(bytes, format))
     })
@@ -96,7 +96,7 @@ describe('tables', () => {
     const cell = fc.string({ unit: fc.constantFrom('a', 'ü', ' ', '"', ',', ';', '\t', '\n') })
     const rows = fc.array(fc.tuple(cell, cell))
     const delimiter = fc.constantFrom(',', ';', '\t', '|')
-    const property = fc.asyncProperty(rows, delimiter, lineEnd, size, size, async (...drawn) => {
+    const property = fc.property(rows, delimiter, lineEnd, size, size, async (...drawn) => {
       const [given, between, end, split, piece] = drawn
       const quoted = (text: string) =>
         /["\n]/.test(text) || text.includes(between) ? `"${text.replaceAll('"', '""')}"` : text

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { textHash } from '../../../core/base/text-hash.ts'
 import { compareKeys } from './job-definition.ts'
@@ -16,7 +16,7 @@ test.each(['a', 'ab', '0123456789', '\0a\ud800\uffff'])('orders texts like a sta
     }
 })
 
-test('orders numbers, and numbers among texts, like a stable sort', () => {
+test('orders numbers, and numbers among texts, like a stable sort', async () => {
   const kinds = [
     fc.integer({ min: -20, max: 20 }),
     fc.integer(),
@@ -25,7 +25,7 @@ test('orders numbers, and numbers among texts, like a stable sort', () => {
     fc.oneof(fc.nat(9), fc.constantFrom(0.5, 1e300, 'a', '')),
   ]
   for (const kind of kinds)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array<string | number>(kind, { minLength: 50, maxLength: 200 }), (keys) => {
         const sorted = [...keys.entries()].sort(([, a], [, b]) => compareKeys(a, b))
         expect([...keyOrder(keys)]).toEqual(sorted.map(([index]) => index))

@@ -23,7 +23,7 @@ export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
   const { leads, isExact } = packed
   const order = radixOrder(leads)
   // Find each run of equal leads, and sort it by the rest of its keys unless those are equal too.
-  for (let at = 0; at < order.length && !isExact; ) {
+  for (let at = 0; at < order.length && !isExact;) {
     const from = at
     const first = order[from] as number
     let isEqual = true
@@ -95,7 +95,7 @@ function commonLength(keys: readonly string[]): number {
   for (let index = 1; index < keys.length && length > 0; index++) {
     const key = keys[index] as string
     const end = Math.min(length, key.length)
-    for (length = 0; length < end && key.charCodeAt(length) === first.charCodeAt(length); ) length++
+    for (length = 0; length < end && key.charCodeAt(length) === first.charCodeAt(length);) length++
   }
   return length
 }

@@ -31,7 +31,7 @@ export function splitFiles(
   const splits: FileRange[][] = []
   let bytesLeft = 0
   for (const { path, bytes } of files) {
-    for (let from = 0; from < bytes; ) {
+    for (let from = 0; from < bytes;) {
       if (bytesLeft <= 0 || splits.at(-1)?.length === maxRanges) {
         splits.push([])
         bytesLeft = splitBytes

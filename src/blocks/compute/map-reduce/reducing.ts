@@ -53,7 +53,7 @@ export async function reduceAll(
   }
   for await (const pairs of batches) {
     signal.throwIfAborted()
-    for (let at = 0; at < pairs.keys.length; ) {
+    for (let at = 0; at < pairs.keys.length;) {
       at = withKeyInErrors(() => take(pairs, at))
       if (writer.isFull) await writer.flush()
     }
@@ -65,7 +65,7 @@ export async function reduceAll(
 export async function streamAll(batches: AsyncIterator<Pairs>, parts: ReducingParts): Promise<void> {
   const { job, params, writer } = parts
   const cursor = new PairCursor(batches, parts)
-  for (await cursor.settle(); cursor.key !== undefined; ) {
+  for (await cursor.settle(); cursor.key !== undefined;) {
     const { key } = cursor
     let isOver = false
     const emit = (result: unknown): void => {
@@ -89,7 +89,7 @@ export async function streamAll(batches: AsyncIterator<Pairs>, parts: ReducingPa
     }
     isOver = true
     // Skip the key's remaining values, since the function may have left its loop early.
-    for (await cursor.settle(); cursor.key === key; ) {
+    for (await cursor.settle(); cursor.key === key;) {
       cursor.take()
       if (cursor.isUnsettled) await cursor.settle()
     }

@@ -27,7 +27,7 @@ export class RowSplitter {
       this.#cells = []
     }
     // Each round reads one cell. A quoted cell that is still open continues from the start of the line.
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const textAt = this.#quoted === undefined ? this.#afterOpeningQuote(line, at) : 0
       const end = textAt < 0 ? this.#takePlain(line, at) : this.#takeQuoted(line, textAt)
       if (typeof end === 'string') return end

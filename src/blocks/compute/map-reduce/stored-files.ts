@@ -113,7 +113,7 @@ export function storedReader(
         reading.catch(() => {})
         return { reading, length, end: offset + length }
       }
-      for (let next = startRead(start); ; ) {
+      for (let next = startRead(start); ;) {
         const { reading, length, end } = next
         const bytes = await reading
         const ahead = bytes.length === maxReadBytes && isWithin(end) ? startRead(end) : undefined

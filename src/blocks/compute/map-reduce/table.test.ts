@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import Papa from 'papaparse'
 import { expect, test } from 'vitest'
 import { splitRows } from './row-splitter.ts'
@@ -8,7 +8,7 @@ function rowsOf(lines: readonly string[], sampled = lines.length): unknown[] {
   return new Table({ format: 'csv', header: false }, lines.slice(0, sampled)).rows(lines, 0).items
 }
 
-test('splits any text as Papa Parse does, unless a space precedes a quote', () => {
+test('splits any text as Papa Parse does, unless a space precedes a quote', async () => {
   const texts = fc.string({ unit: fc.constantFrom('a', ' ', '"', '"', ',', '\n'), maxLength: 30 })
   const property = fc.property(texts, (text) => {
     fc.pre(!text.includes(' "'))
@@ -19,10 +19,10 @@ test('splits any text as Papa Parse does, unless a space precedes a quote', () =
       isMalformed: errors.length > 0,
     })
   })
-  fc.assert(property, { numRuns: 5_000 })
+  await fc.assert(property, { numRuns: 5_000 })
 })
 
-test('cells stay in their columns whichever spaces are missing, within the sample or after it', () => {
+test('cells stay in their columns whichever spaces are missing, within the sample or after it', async () => {
   const cell = fc.constantFrom('Bob', '', 'late, again', '1,5', 'say "hi", twice', 'two,\nlines')
   const gap = fc.constantFrom(',', ', ')
   const typed = (text: string) => (text.includes(',') ? `"${text.replaceAll('"', '""')}"` : text)
@@ -31,7 +31,7 @@ test('cells stay in their columns whichever spaces are missing, within the sampl
     const [, ...found] = rowsOf(['a, b, c', ...lines], isSampled ? undefined : 1)
     expect(found).toEqual(rows.map(([, b, , c]) => ['x', b, c]))
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { keys, runKey } from '../compute-keys.ts'
@@ -236,7 +236,7 @@ describe('policies', () => {
     expect([bench.gang(5, { priority: 2 }).round(), bench.stopped]).toEqual([[], []])
   })
 
-  test('never overbooks, stops preempting, and gets every task done', () => {
+  test('never overbooks, stops preempting, and gets every task done', async () => {
     const task = fc.record({
       cpu: fc.integer({ min: 1, max: 4 }),
       memory: fc.constantFrom('1GiB', '3GiB'),
@@ -278,6 +278,6 @@ describe('policies', () => {
         expect(bench.pool.tasks.size).toBe(0)
       },
     )
-    fc.assert(property, { numRuns: 300 })
+    await fc.assert(property, { numRuns: 300 })
   })
 })

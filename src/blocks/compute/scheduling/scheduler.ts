@@ -1,6 +1,5 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
@@ -69,7 +68,7 @@ class SchedulerTerm {
   #haveTasksChanged = false
   /** The backlog summary that was last written, as text. */
   #reported: string | undefined
-  #changed = createDeferred<void>()
+  #changed = Promise.withResolvers<void>()
 
   constructor(parts: SchedulerParts, hold: ExclusiveHold, signal: AbortSignal) {
     this.#parts = parts
@@ -103,7 +102,7 @@ class SchedulerTerm {
     }
     this.#revision = revision
     this.#changed.resolve()
-    this.#changed = createDeferred()
+    this.#changed = Promise.withResolvers()
   }
 
   /** The main loop: handles failed runs (attempts), starts and preempts tasks, and then waits for a change. */

@@ -5,7 +5,6 @@ import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
 import { assertKnownOptions, warnOfNoEffect } from '../../../core/contracts/known-options.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
@@ -85,7 +84,7 @@ export class ComputeWorker {
   readonly #parts: WorkerParts
   readonly #facts: Omit<WorkerRecord, 'isDraining' | 'measured'>
   readonly #shuffle: ShuffleStore
-  readonly #joined = createDeferred<void>()
+  readonly #joined = Promise.withResolvers<void>()
   readonly #closing = new AbortController()
   readonly #running = new Map<Attempt, Promise<void>>()
   #wake = new AbortController()

@@ -30,7 +30,7 @@ async function readLocalReplica(
   range: { readonly key: string; readonly end: string },
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
   const kvs: KeyValue[] = []
-  for (let key = range.key; ; ) {
+  for (let key = range.key; ;) {
     const reply = await http.node.rangeHere({ ...range, key })
     kvs.push(...reply.kvs)
     const last = reply.kvs.at(-1)

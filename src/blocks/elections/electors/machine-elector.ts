@@ -1,5 +1,4 @@
 import { eachWithAnySignal } from '../../../core/base/any-signal.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { abortedError, untilAborted } from '../../../core/contracts/waiting.ts'
@@ -45,7 +44,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   #isPerforming = false
   #performing: Promise<void> = Promise.resolve()
   #timer: Timer | undefined
-  #pendingCampaign: Deferred<ElectedTerm> | undefined
+  #pendingCampaign: PromiseWithResolvers<ElectedTerm> | undefined
   #currentTerm: MachineTerm | undefined
   #campaigns = 0
   #endError: AlthingError | undefined
@@ -99,7 +98,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
     if (this.#endError !== undefined) throw this.#endError
     if (this.#pendingCampaign !== undefined || this.#currentTerm !== undefined)
       throw refusal('conflict', 'this node is already a candidate or the leader')
-    const waiting = createDeferred<ElectedTerm>()
+    const waiting = Promise.withResolvers<ElectedTerm>()
     this.#pendingCampaign = waiting
     this.#campaigns++
     this.step({ type: 'setEligible', eligible: true })

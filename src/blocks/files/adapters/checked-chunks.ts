@@ -43,7 +43,7 @@ export class ChunkFramer {
   add(bytes: Uint8Array): Uint8Array {
     const taken = Math.min(bytes.byteLength, this.#capacity - this.#bytes)
     this.#reserve(this.#bytes + taken)
-    for (let at = 0; at < taken; ) {
+    for (let at = 0; at < taken;) {
       const length = Math.min(taken - at, chunkBytes - (this.#bytes % chunkBytes))
       // Leave room for the checksums of this chunk and all earlier ones. `finish` fills them in.
       const to = this.#bytes + checksumBytes * (Math.floor(this.#bytes / chunkBytes) + 1)

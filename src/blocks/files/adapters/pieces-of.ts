@@ -6,7 +6,7 @@ export async function* piecesOf(
   let piece = Buffer.alloc(0)
   let filled = 0
   for await (const chunk of chunks) {
-    for (let rest = chunk; rest.byteLength > 0; ) {
+    for (let rest = chunk; rest.byteLength > 0;) {
       if (filled === pieceBytes) {
         yield { bytes: piece, isLast: false }
         piece = Buffer.allocUnsafe(pieceBytes)

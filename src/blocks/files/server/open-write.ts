@@ -42,7 +42,7 @@ export class OpenWrite {
     const records: BlockRecord[] = []
     let writer: BlockWriter | undefined
     for await (const chunk of chunks) {
-      for (let rest = chunk; rest.byteLength > 0; ) {
+      for (let rest = chunk; rest.byteLength > 0;) {
         if (writer?.isFull === true) {
           records.push(await writer.finish())
           await this.#touch(records.slice(-1))
@@ -73,7 +73,7 @@ export class OpenWrite {
     const fenceKey = fence && blobKeys.fence(fence.name)
     const keys = [blobKeys.open(this.content), ...(fenceKey === undefined ? [] : [fenceKey])]
     // Guess that the fence was never raised. A failed transaction reads its real revision for the next try.
-    for (let fenceRevision = 0; ; ) {
+    for (let fenceRevision = 0; ;) {
       const guards = [this.#isOpen()]
       if (fenceKey !== undefined) guards.push(writtenAt(fenceKey, fenceRevision))
       const request = {

@@ -72,7 +72,7 @@ export class FileHistory {
   /** Splits contents into writes. Returns `undefined` unless each is a whole, unrefused write to this path. */
   #split(path: string, all: Uint8Array): FileWriteRecord[] | undefined {
     const writes: FileWriteRecord[] = []
-    for (let rest = Buffer.from(all); rest.length > 0; ) {
+    for (let rest = Buffer.from(all); rest.length > 0;) {
       const write = rest.length < headBytes ? undefined : this.#writes[rest.readUInt32BE()]
       if (write?.path !== path || write.isRefused === true) return undefined
       if (!equalBytes(rest.subarray(0, write.length), contentOf(write))) return undefined

@@ -5,7 +5,6 @@ import { Agent, request as send } from 'undici'
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../../test/levels/level.ts'
 import { WebSocket, WebSocketServer } from 'ws'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { HttpProxyServer } from '../../../core/contracts/http.ts'
 import {
   cleanUp,
@@ -127,8 +126,8 @@ describe.each(wires)('requests and replies over $name', (wire) => {
   })
 
   test('events reach the client as they are sent, and a client that leaves frees the instance', async () => {
-    const events = createDeferred<ServerResponse>()
-    const left = createDeferred<void>()
+    const events = Promise.withResolvers<ServerResponse>()
+    const left = Promise.withResolvers<void>()
     const address = await upstream((_request, response) => {
       response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
       response.once('close', () => left.resolve())
@@ -268,8 +267,8 @@ describe.each(wires)('failing instances, over $name', (wire) => {
   )
 
   test('a client that leaves ends the request at the instance too', async () => {
-    const arrived = createDeferred<void>()
-    const left = createDeferred<void>()
+    const arrived = Promise.withResolvers<void>()
+    const left = Promise.withResolvers<void>()
     const address = await upstream((_request, response) => {
       response.once('close', () => left.resolve())
       arrived.resolve()
@@ -415,7 +414,7 @@ describe.each(http1Wires)('hostile input over $name', (wire) => {
   )
 
   test('garbage after a request does not end up inside its reply', async () => {
-    const release = createDeferred<void>()
+    const release = Promise.withResolvers<void>()
     const address = await upstream((_request, response) => {
       response.writeHead(200, { 'content-length': '10' })
       response.write('01234')
@@ -436,8 +435,8 @@ describe.each(http1Wires)('hostile input over $name', (wire) => {
 
 describe('drain and close', () => {
   test('what is under way is finished, and nothing new is taken', async () => {
-    const arrived = createDeferred<void>()
-    const release = createDeferred<void>()
+    const arrived = Promise.withResolvers<void>()
+    const release = Promise.withResolvers<void>()
     const address = await upstream((_request, response) => {
       arrived.resolve()
       void release.promise.then(() => response.end('late'))
@@ -519,7 +518,7 @@ describe('drain and close', () => {
   })
 
   test('close does not wait for a drain that is under way', async () => {
-    const arrived = createDeferred<void>()
+    const arrived = Promise.withResolvers<void>()
     const address = await upstream(() => arrived.resolve())
     const proxy = await proxyTo(new ScriptedHandler(address))
     const reply = send(`http://${proxy.address}/`)
@@ -540,7 +539,7 @@ describe('drain and close', () => {
   })
 
   test('connections to instances that are gone are closed when idle', async () => {
-    const closed = createDeferred<void>()
+    const closed = Promise.withResolvers<void>()
     const server = createServer(echo)
     server.on('connection', (socket) => socket.once('close', () => closed.resolve()))
     const address = await listening(server)

@@ -306,7 +306,7 @@ export class ReplyParser {
 /** Parses the header lines from offset `at` into alternating names and values. */
 function fieldsOf(text: string, at: number): string[] {
   const fields: string[] = []
-  for (let start = at; start < text.length; ) {
+  for (let start = at; start < text.length;) {
     const lineEnd = text.indexOf('\r\n', start)
     const end = lineEnd < 0 ? text.length : lineEnd
     const colon = text.indexOf(':', start)

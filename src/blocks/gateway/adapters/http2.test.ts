@@ -10,7 +10,6 @@ import {
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { describe, expect, test } from 'vitest'
 import { WebSocketServer } from 'ws'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../../../core/contracts/http.ts'
 import { hasOpenssl, testTls } from '../../../world/certificates.test-support.ts'
 import {
@@ -176,7 +175,7 @@ describe.skipIf(!hasOpenssl)('HTTP/2', () => {
   })
 
   test('an instance that takes no more stops the client', async () => {
-    const arrived = createDeferred<IncomingMessage>()
+    const arrived = Promise.withResolvers<IncomingMessage>()
     const address = await upstream((request, response) => {
       arrived.resolve(request.pause())
       request.on('end', () => response.end('all'))
@@ -213,7 +212,7 @@ describe.skipIf(!hasOpenssl)('HTTP/2', () => {
     ['stops without an error', (client) => client.reset(1, constants.NGHTTP2_NO_ERROR)],
     ['breaks off', (client) => client.socket.destroy()],
   ])('a client that %s inside its upload ends the request at the instance too', async (_title, leave) => {
-    const arrived = createDeferred<IncomingMessage>()
+    const arrived = Promise.withResolvers<IncomingMessage>()
     const address = await upstream((request) => arrived.resolve(request))
     const handler = new ScriptedHandler(address)
     const { proxy } = await connected(handler)
@@ -221,7 +220,7 @@ describe.skipIf(!hasOpenssl)('HTTP/2', () => {
     client.post(1)
     for (let i = 0; i < 10; i++) client.data(1, 10_000)
     const request = await arrived.promise
-    const left = createDeferred<void>()
+    const left = Promise.withResolvers<void>()
     request.resume().on('error', () => {})
     request.on('close', () => left.resolve())
     let wasWhole = false
@@ -279,7 +278,7 @@ describe.skipIf(!hasOpenssl)('HTTP/2', () => {
   })
 
   test('a drain sends clients elsewhere first, and answers what they have sent', async () => {
-    const arrived = createDeferred<ServerResponse>()
+    const arrived = Promise.withResolvers<ServerResponse>()
     const address = await upstream((_request, response) => arrived.resolve(response))
     const { proxy, session } = await connected(new ScriptedHandler(address))
     const stream = ask(session)

@@ -78,7 +78,7 @@ export function readSimpleRequest(
   const lineEnd = text.indexOf('\r\n')
   const headers: Record<string, string> = {}
   const rawHeaders: string[] = []
-  for (let at = lineEnd + 2; at < headBytes - 2; ) {
+  for (let at = lineEnd + 2; at < headBytes - 2;) {
     const colon = text.indexOf(':', at)
     const end = text.indexOf('\r\n', colon)
     if (text.charCodeAt(end - 1) === 0x20) return undefined

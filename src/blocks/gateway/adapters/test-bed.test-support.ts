@@ -8,7 +8,6 @@ import {
   type Socket,
 } from 'node:net'
 import { onTestFinished } from 'vitest'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type {
   AttemptFailure,
@@ -31,7 +30,7 @@ export class ScriptedHandler implements ProxyHandler {
   readonly calls: string[] = []
   readonly requests: ProxyRequest[] = []
   readonly failures: AttemptFailure[] = []
-  readonly ended = createDeferred<void>()
+  readonly ended = Promise.withResolvers<void>()
   readonly #addresses: readonly string[]
 
   constructor(...addresses: string[]) {

@@ -1,5 +1,4 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { type LeaseId, type Store, storeLimits } from '../../../core/contracts/store.ts'
@@ -39,7 +38,7 @@ export class SessionSharing {
   readonly places: SharedPlaces
   readonly #options: SessionSharingOptions
   readonly #prefix: string
-  readonly #ready = createDeferred<void>()
+  readonly #ready = Promise.withResolvers<void>()
   readonly #closing = new AbortController()
   #policy: GatewayPolicy | undefined
   #lease: { readonly id: LeaseId; readonly grantedMs: number } | undefined

@@ -1,4 +1,3 @@
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type {
@@ -29,7 +28,7 @@ const firstStateMs = 5_000
 export class Sidecar implements ProxyHandler {
   readonly #althing: Althing
   readonly #services: ServiceCatalogue
-  readonly #registryLoaded = createDeferred<void>()
+  readonly #registryLoaded = Promise.withResolvers<void>()
   readonly #isLocal: boolean
   #server: HttpProxyServer | undefined
   #ending: Promise<void> | undefined

@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { AlthingError, asAlthingError, type ErrorCode, refusal } from '../../../core/contracts/errors.ts'
 import { retryAfterMsOf } from '../../../core/contracts/retry-after.ts'
 import type {
@@ -30,9 +29,9 @@ export class SidecarExchange implements ProxyExchange {
   readonly #scope: CallScope
   readonly #over = new AbortController()
   #isRunning = false
-  #step = createDeferred<ProxyStep>()
+  #step = Promise.withResolvers<ProxyStep>()
   /** Settles when the attempt in flight does. */
-  #attempt: Deferred<void> | undefined
+  #attempt: PromiseWithResolvers<void> | undefined
 
   constructor(client: ServiceClient, request: ProxyRequest, target: string, scope: CallScope) {
     this.#client = client
@@ -47,7 +46,7 @@ export class SidecarExchange implements ProxyExchange {
   }
 
   failed({ phase, kind, message, canReplay }: AttemptFailure): void {
-    this.#step = createDeferred()
+    this.#step = Promise.withResolvers()
     if (!canReplay) this.#scope.retriesLeft = 0
     const outcome = phase === 'connect' ? 'none' : 'unknown'
     const code = codes[kind] ?? 'unavailable'
@@ -84,7 +83,7 @@ export class SidecarExchange implements ProxyExchange {
   #forward({ address, headers, signal }: InstanceContext): Promise<void> {
     // The proxy sends only one attempt at a time.
     if (this.#attempt !== undefined) throw refusal('conflict', 'the sidecar does not support hedged requests')
-    const attempt = createDeferred<void>()
+    const attempt = Promise.withResolvers<void>()
     this.#attempt = attempt
     const host = this.#request.headers['host'] === undefined ? {} : { host: address }
     const requestHeaders = { ...headers, ...host }

@@ -3,7 +3,6 @@
 // A statement is a record of the queue options that one process has set. The members' records are in the same key
 // range as the producers' statements, so one watch follows both.
 import { type ProcessRecord, version } from '../../../core/base/version.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { isPresent, kvsOf, putJson } from '../../../core/block/key-operations.ts'
 import { lastSegment, nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
@@ -65,7 +64,7 @@ export class Membership {
   readonly #meter = new QueueMeter()
   /** The names of all members, oldest first. */
   #members: readonly string[] = []
-  readonly #becameSenior = createDeferred<void>()
+  readonly #becameSenior = Promise.withResolvers<void>()
   #reportAtMs = -Infinity
 
   constructor(parts: MemberParts, lease: KeptLease, signal: AbortSignal) {

@@ -1,7 +1,6 @@
 // Runs the worker of a serverless client. That worker is a member of its queue only during a shift: the time in which
 // a call of `althing.work()` is open. At the shift's deadline, it hands its running jobs back to the queue.
 import { withAnySignal } from '../../../core/base/any-signal.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Shifts } from '../../../core/contracts/shifts.ts'
@@ -24,7 +23,7 @@ export class ShiftRunner {
   /** Counts the running handlers that only wait, such as sleeping workflows. They do not keep a shift going. */
   countWaiting: (() => number) | undefined
   /** The outcome of the current attempt to join the queue. */
-  joining: Deferred<Membership> | undefined
+  joining: PromiseWithResolvers<Membership> | undefined
   readonly #slots: JobSlots
   readonly #buffer: PrefetchBuffer
   readonly #fetcher: JobFetcher
@@ -61,7 +60,7 @@ export class ShiftRunner {
   }
 
   expectJoin(): void {
-    this.joining = createDeferred()
+    this.joining = Promise.withResolvers()
     this.joining.promise.catch(() => {})
   }
 

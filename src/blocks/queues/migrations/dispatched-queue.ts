@@ -84,7 +84,7 @@ async function moveAll(link: QueueLink): Promise<void> {
   const found = await Promise.all(jobKinds.map((kind) => keysOfKind(link, kind)))
   const ids = [...new Set(found.flatMap(byCreation).map(({ key }) => lastSegment(key)))]
   const stepLength = Math.min(maxEntries, link.maxAtomicJobs)
-  for (let at = 0; at < ids.length; ) at += await moveSome(link, ids.slice(at, at + stepLength))
+  for (let at = 0; at < ids.length;) at += await moveSome(link, ids.slice(at, at + stepLength))
   await releaseLenderJobs(link)
   const { succeeded } = await store.txn({
     compare: [sealed],

@@ -146,7 +146,7 @@ export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, 
     known !== undefined && known.untilMs > time.nowMs
       ? { ...known }
       : { place: '', count: 0, untilMs: Infinity }
-  for (let passed = 0; ids.length < most && head.counts[state] > spared.count; ) {
+  for (let passed = 0; ids.length < most && head.counts[state] > spared.count;) {
     const surplus = head.counts[state] - spared.count - keep
     if (surplus <= 0 && ageMs === Infinity) break
     const entry = line.first(spared.place)

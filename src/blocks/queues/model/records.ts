@@ -177,7 +177,7 @@ export function encodeEvent({ id, from, to, attempts, text }: JobEvent): string 
 
 export function decodeEvents(text: string): JobEvent[] {
   const events: JobEvent[] = []
-  for (const fields = new Fields(text); !fields.isAtEnd; )
+  for (const fields = new Fields(text); !fields.isAtEnd;)
     events.push({
       id: fields.name(),
       from: eventStates[fields.integer()] as JobEvent['from'],

@@ -1,6 +1,5 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { PlainKeys } from '../../../core/contracts/plain-keys.ts'
 import type { Store, TxnReply } from '../../../core/contracts/store.ts'
@@ -32,7 +31,7 @@ export class SharedCosts {
   readonly #key: string
   readonly #rules: CostRules
   readonly #ledger: TokenLedger
-  readonly #pending: (Charge & { readonly answer: Deferred<Charged> })[] = []
+  readonly #pending: (Charge & { readonly answer: PromiseWithResolvers<Charged> })[] = []
 
   constructor(parts: CostParts, key: string, rules: CostRules) {
     this.#parts = parts
@@ -45,7 +44,7 @@ export class SharedCosts {
   charge(charge: Charge): Promise<Charged> {
     const { plainKeys } = this.#parts.store
     if (plainKeys !== undefined) return this.#chargeServer(plainKeys, charge)
-    const answer = createDeferred<Charged>()
+    const answer = Promise.withResolvers<Charged>()
     this.#pending.push({ ...charge, answer })
     if (this.#pending.length === 1) void detached(() => this.#flush())
     return answer.promise
@@ -62,7 +61,7 @@ export class SharedCosts {
 
   async #flush(): Promise<void> {
     const { world } = this.#parts
-    for (let races = 0; this.#pending.length > 0; ) {
+    for (let races = 0; this.#pending.length > 0;) {
       if (races > 1) await pause(world, backoffMs(world.random, raceBackoff, races - 2), undefined, true)
       try {
         const answers = await this.#apply()

@@ -42,7 +42,7 @@ export interface PlainSocket {
 export interface SessionSocketOptions {
   /** The WebSocket subprotocols to request. */
   readonly protocols?: string | string[]
-  /** The WebSocket class. Default: the global one. Before Node.js 22, pass the class from `ws`. */
+  /** The WebSocket class. Default: the global one. */
   readonly WebSocket?: new (
     url: string,
     protocols?: string | string[],

@@ -299,7 +299,7 @@ test('transfers that contend across shards all get through, and the sum stays', 
       const accounts = ['a', 'b', 'c', 'd', 'e']
       await store.txn({ then: accounts.map((key) => putting(key, '100')) })
       const transfer = async (own: Store, keys: string[]) => {
-        for (let succeeded = false; !succeeded; ) {
+        for (let succeeded = false; !succeeded;) {
           const { replies } = await own.txn({ then: keys.map((key) => ({ op: 'range', key })) })
           const kvs = replies.flatMap((reply) => (reply.op === 'range' ? reply.kvs : []))
           const compare = kvs.map(

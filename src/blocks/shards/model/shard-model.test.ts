@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesFromText, prefixEnd } from '../../../core/base/bytes.ts'
 import { runToEnd } from '../../../core/base/run-to-end.ts'
@@ -54,8 +54,8 @@ describe('positions', () => {
     `)
   })
 
-  test('are one for all keys of a range that is said to have one, and follow the order of keys in a division by range', () => {
-    fc.assert(
+  test('are one for all keys of a range that is said to have one, and follow the order of keys in a division by range', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...divisions), key, key, (by, prefix, rest) => {
         const position = onePositionOf(by, { key: prefix, end: prefixEnd(prefix) ?? null })
         if (position !== undefined) expect(positionOf(by, prefix + rest)).toBe(position)
@@ -92,9 +92,9 @@ describe('positions', () => {
     },
   )
 
-  test('spans join and part as sets do', () => {
+  test('spans join and part as sets do', async () => {
     const spans = fc.uniqueArray(fc.constantFrom('', 'a', 'b', 'c', 'd')).map((edges) => edges.sort())
-    fc.assert(
+    await fc.assert(
       fc.property(spans, spans, fc.constantFrom('', 'a', 'aa', 'b', 'c', 'd', 'z'), (a, b, at) => {
         const [inA, inB] = [holds(a, at), holds(b, at)]
         expect([union(a, b), without(a, b), common(a, b)].map((each) => holds(each, at))).toEqual([

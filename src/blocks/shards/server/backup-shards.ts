@@ -64,7 +64,7 @@ export function* keyBlocks(kvs: Iterable<KeyValue>, revision: number): Generator
 /** Reads a whole store as blocks: an ordered one at a single revision, and a convergent one page by page. */
 export async function* storeBlocks(store: Store, listed: ListedShards): AsyncGenerator<Uint8Array> {
   let revision: number | undefined
-  for (let key = '\0'; ; ) {
+  for (let key = '\0'; ;) {
     const page = await store.range({ key, end: null, limit: pageKeys, revision })
     if (!listed.isConvergent) revision ??= page.revision
     const kvs = listed.keepsSiblings ? await withSiblings(store, page.kvs) : page.kvs

@@ -30,7 +30,7 @@ export async function transferKeys(world: World, ask: AskShard, transfer: Transf
 
 /** Removes the keys that a shard does not own. */
 export async function sweepShard(ask: AskShard, shard: number, transfer: number, attempt = 0): Promise<void> {
-  for (let from: string | null = ''; from !== null; )
+  for (let from: string | null = ''; from !== null;)
     from = (await ask(shard, { type: 'sweep', transfer, attempt, from })) as string | null
 }
 
@@ -74,7 +74,7 @@ class Attempt {
   // Copies the keys in pages from different moments. Staging the changes since the first page makes them consistent.
   async #copy(): Promise<void> {
     const { from: source, spans } = this.#transfer
-    for (let from: string | null = ''; from !== null; ) {
+    for (let from: string | null = ''; from !== null;) {
       const page = await this.#ask(source, { type: 'scan', spans, from })
       const [wire, next] = page as [unknown, string | null]
       const { revision, events } = decodeChanges(wire)

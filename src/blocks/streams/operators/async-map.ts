@@ -1,6 +1,5 @@
 // The `mapAsync` step of a stream job. It buffers a batch of events, calls the user's function on several at once,
 // and emits the results in order. No call is in flight at a checkpoint.
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -90,7 +89,7 @@ class AsyncMap implements WaitingStep {
   async #call({ data, key, timeMs }: StreamEvent, abandoned: AbortSignal): Promise<Outcome> {
     const { change, timeoutMs } = this.#calls
     const stop = new AbortController()
-    const ended = createDeferred<Outcome>()
+    const ended = Promise.withResolvers<Outcome>()
     const expire = (): void => {
       const error = refusal('failed', `the mapAsync function took more than ${timeoutMs} ms`)
       ended.resolve({ error })

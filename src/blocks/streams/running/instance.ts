@@ -1,7 +1,6 @@
 // Runs one partition of a stream job's stage, while this process owns it. The loop takes events from its inputs, lets
 // `StageWork` process them, and periodically commits the output together with a checkpoint. After any failure the
 // object is discarded, and the next owner resumes from the last checkpoint.
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
@@ -64,7 +63,7 @@ export class Instance {
   /** True if all events come from one partition of a user's topic, and so arrive in order. */
   readonly #isSorted: boolean
   #progress: Progress
-  #changed = createDeferred<void>()
+  #changed = Promise.withResolvers<void>()
   /** Initially true, because the first commit fixes the starting offsets. */
   #hasUncommitted = true
   #commitAtMs = 0
@@ -122,7 +121,7 @@ export class Instance {
   async #step(): Promise<void> {
     const { world, view } = this.#parts
     const work = this.#work
-    this.#changed = createDeferred()
+    this.#changed = Promise.withResolvers()
     const { isPaused } = view()
     if (this.#nowMs >= this.#upkeepAtMs && !isPaused) {
       this.#upkeepAtMs = this.#nowMs + untilTickMs(world.clock, upkeepEveryMs)
@@ -175,8 +174,8 @@ export class Instance {
   async #gather(input: Input): Promise<readonly StreamEvent[]> {
     const batches = [await input.take()]
     const untilMs = this.#nowMs + 4 * this.#parts.settings.commitEveryMs
-    for (let count = batches[0]?.length ?? 0; count < this.#batchSize && this.#nowMs < untilMs; ) {
-      this.#changed = createDeferred()
+    for (let count = batches[0]?.length ?? 0; count < this.#batchSize && this.#nowMs < untilMs;) {
+      this.#changed = Promise.withResolvers()
       if (input.isReady) {
         const events = await input.take()
         batches.push(events)

@@ -3,7 +3,6 @@
 // gives up those that are not its own, and claims its own once they are free. State stays in shared storage.
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { withClosing } from '../../../core/base/ending-with.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -67,7 +66,7 @@ export class JobMember {
   #view: JobView
   /** This member's position among the members, and their number. */
   #rank = { at: -1, of: 1 }
-  #changed = createDeferred<void>()
+  #changed = Promise.withResolvers<void>()
 
   constructor(parts: MemberParts) {
     this.#parts = parts
@@ -122,7 +121,7 @@ export class JobMember {
 
   #wake(): void {
     this.#changed.resolve()
-    this.#changed = createDeferred()
+    this.#changed = Promise.withResolvers()
     for (const instance of this.#running) instance.wake()
   }
 

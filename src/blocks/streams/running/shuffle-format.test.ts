@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { maxTimeMs } from '../stream-event.ts'
 import { readShuffled, RecordWriter } from './shuffle-format.ts'
@@ -34,9 +34,9 @@ const event = fc.record(
   { requiredKeys: ['key', 'data', 'timeMs', 'clockMs', 'origin'] },
 )
 
-test('events of hundreds of shapes come out of a record as they went in, also after one was refused', () => {
+test('events of hundreds of shapes come out of a record as they went in, also after one was refused', async () => {
   const progress = { watermarkMs: 1, readMs: 2, aheadMs: 3, quietMs: 4 }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 300, size: 'max' }), fc.nat(600), (events, refusedAt) => {
       const writer = new RecordWriter()
       for (const [i, each] of events.entries()) {

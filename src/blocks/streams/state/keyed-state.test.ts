@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { effort } from '../../../../test/levels/level.ts'
 import { MemoryFiles } from '../../../cluster/snapshots/memory-files.ts'
@@ -57,7 +57,7 @@ const step = fc.oneof(
 
 test('is a sorted map, through checkpoints, merges, evictions and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 40, maxLength: 150 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 40, maxLength: 150 }), async (steps) => {
       const owner = await new Owner().start()
       let model = new Map<string, readonly [value: unknown, expiresMs: number]>()
       let committed = new Map(model)

@@ -136,6 +136,6 @@ export class BlockReader {
     const block = this.#block
     // For a short entry, a loop is faster than a call into Node.js.
     if (this.entryBytes > 64) block.copy(to, at, this.#at, this.#end)
-    else for (let from = this.#at, i = at; from < this.#end; ) to[i++] = block[from++] as number
+    else for (let from = this.#at, i = at; from < this.#end;) to[i++] = block[from++] as number
   }
 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Span } from '../tracing/span.ts'
 import { explain } from './bottleneck.ts'
@@ -96,11 +96,11 @@ describe('the critical path', () => {
     },
   )
 
-  test('has no gap and no overlap, whatever the spans', () => {
+  test('has no gap and no overlap, whatever the spans', async () => {
     const times = fc.array(fc.tuple(fc.nat(9), fc.integer({ min: -20, max: 120 }), fc.nat(120)), {
       maxLength: 12,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(times, (rest) => {
         const spans = [span('0', undefined, 0, 100)]
         for (const [above, startMs, lengthMs] of rest)

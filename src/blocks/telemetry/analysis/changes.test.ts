@@ -7,8 +7,7 @@ import { chanceOf } from './statistics.ts'
 
 /** A call, or a pause of the handler. */
 type Step =
-  | number
-  | (Partial<Span> & { readonly name: string; readonly durationMs: number; readonly callee?: string })
+  number | (Partial<Span> & { readonly name: string; readonly durationMs: number; readonly callee?: string })
 type Request = Partial<Span> & { readonly steps: readonly Step[] }
 
 const database = { 'db.system.name': 'postgresql' }

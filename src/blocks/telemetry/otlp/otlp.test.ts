@@ -1,5 +1,5 @@
 import { loadSync } from '@grpc/proto-loader'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import path from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -82,8 +82,8 @@ const byId = (a: Span, b: Span): number => (a.spanId < b.spanId ? -1 : 1)
 const asText = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))
 
 describe('spans', () => {
-  test('come back as they were, in both forms', () => {
-    fc.assert(
+  test('come back as they were, in both forms', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(span, { maxLength: 6, selector: ({ spanId }) => spanId }), (spans) => {
         const sent = toOtlpSpans(spans)
         for (const received of [
@@ -264,8 +264,8 @@ describe('spans', () => {
 })
 
 describe('log lines', () => {
-  test('come back as they were, in both forms', () => {
-    fc.assert(
+  test('come back as they were, in both forms', async () => {
+    await fc.assert(
       fc.property(fc.array(line, { maxLength: 5 }), (lines) => {
         const sent = toOtlpLogs(lines)
         const inOrder = (received: readonly LogLine[]) => received.map((each) => JSON.stringify(each)).sort()
@@ -281,7 +281,7 @@ describe('log lines', () => {
 })
 
 describe('bodies from elsewhere', () => {
-  test('are read, or refused as corrupt, whatever they are', () => {
+  test('are read, or refused as corrupt, whatever they are', async () => {
     const parts = fc.constantFrom<unknown>('resourceSpans', 'spans', 'scopeSpans', 'traceId', null, 7, 'x')
     const { tree } = fc.letrec((tie) => ({
       tree: fc.oneof(
@@ -298,7 +298,7 @@ describe('bodies from elsewhere', () => {
         expect(isAlthingError(error, 'corrupt')).toBe(true)
       }
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), tree, (bytes, value) => {
         isReadOrRefused(() => decodeSpans(bytes, 'protobuf'))
         isReadOrRefused(() => decodeLogs(bytes, 'protobuf'))

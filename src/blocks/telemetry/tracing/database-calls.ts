@@ -73,7 +73,7 @@ export function traceDrivers(): () => void {
       },
       asyncEnd: (call: PublishedCall) => calls.get(call)?.leave?.(),
     }
-    const channel = tracingChannel<unknown, PublishedCall>(name)
+    const channel = tracingChannel<PublishedCall>(name)
     channel.subscribe(listeners)
     return () => channel.unsubscribe(listeners)
   })

@@ -2,7 +2,6 @@ import { executionAsyncId } from 'node:async_hooks'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type Althing, open } from 'althing'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { currentScope } from '../../../core/block/call-scope.ts'
 import { beginServed } from '../../../core/contracts/http-tracing.ts'
 import { currentOperation } from '../../../core/contracts/tracing.ts'
@@ -132,7 +131,7 @@ test('a trace goes on in jobs and messages, and leaves the promise hooks off', a
 
 test('work that outlives its request joins no trace', async () => {
   start(0)
-  const later = createDeferred<void>()
+  const later = Promise.withResolvers<void>()
   const [left] = request('01', () => [later.promise.then(currentOperation)])
   await request('01', async () => {
     later.resolve()
@@ -147,7 +146,7 @@ test('a long request is followed for a minute, and still gets its span', async (
     return { cancel() {} }
   }
   start(1, { after, immediate: queueMicrotask })
-  const end = createDeferred<void>()
+  const end = Promise.withResolvers<void>()
   const stream = trace('stream', () => end.promise)
   due.get(60_000)?.()
   expect(await areHooksOn()).toBe(false)
@@ -160,7 +159,7 @@ test.each(Object.entries(frameworks))(
   '%s passes on an unsampled context, and without keepScope ends it',
   async (_, serve) => {
     start(1)
-    const later = createDeferred<void>()
+    const later = Promise.withResolvers<void>()
     let left: Promise<unknown> | undefined
     const get = async (): Promise<unknown> => {
       await turn()

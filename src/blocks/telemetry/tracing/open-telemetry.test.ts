@@ -1,6 +1,6 @@
 import * as api from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { count } from '../../../core/contracts/counters.ts'
 import { currentTrace, traceOperation } from '../../../core/contracts/tracing.ts'
@@ -12,8 +12,8 @@ const bridge = new OpenTelemetryBridge(api, new NodeClock())
 
 beforeEach(() => {
   api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-  const spanProcessors = [new SimpleSpanProcessor(exporter)]
-  api.trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }))
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })]
+  api.trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }))
   bridge.start()
 })
 

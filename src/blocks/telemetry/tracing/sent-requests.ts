@@ -50,8 +50,6 @@ export class SentRequests {
     'undici:request:error': ({ request, error }: UndiciMessage) =>
       this.#undiciRequests.get(request)?.operation.end('failed', error),
     'http.client.request.created': ({ request }: NodeMessage) => this.#beginNode(request),
-    // Node.js 20 publishes only this event, after the headers have been sent.
-    'http.client.request.start': ({ request }: NodeMessage) => this.#beginNode(request),
     'http.client.response.finish': ({ request, response }: NodeMessage) => {
       const operation = nodeRequests.get(request)
       if (operation === undefined) return
@@ -71,7 +69,6 @@ export class SentRequests {
   }
 
   #beginNode(request: ClientRequest): void {
-    if (nodeRequests.has(request)) return
     const isWanted = currentOperation() !== undefined && !request.hasHeader('traceparent')
     const address = String(request.getHeader('host') ?? request.host)
     const operation = isWanted

@@ -1,6 +1,5 @@
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { InOrder } from '../../../core/base/in-order.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { TransientSet } from '../../../core/base/transient.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
@@ -202,7 +201,7 @@ async function runAlone<Copy extends GroupCopy>(
 ): Promise<Copy> {
   const { world, node, snapshotEntries, snapshotBytes, snapshotAgeMs } = options
   const opened = node.groups.get(id) ?? (await node.createGroup(id, { voters: [1], model }))
-  const ready = createDeferred<void>()
+  const ready = Promise.withResolvers<void>()
   const failed = (error: AlthingError): void => {
     ready.reject(error)
     options.failed(error)

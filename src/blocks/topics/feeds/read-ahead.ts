@@ -1,5 +1,3 @@
-import { createDeferred } from '../../../core/base/deferred.ts'
-
 // Reads `source` ahead of the loop, and yields all items buffered since the last iteration. Reading pauses at
 // `maxBytes`. After the loop ends, the source is closed only at its next item, so the caller should abort it too.
 export async function* readAhead<Item>(
@@ -8,8 +6,8 @@ export async function* readAhead<Item>(
   maxBytes: number,
 ): AsyncGenerator<Item[]> {
   const buffer = { items: [] as Item[], bytes: 0, isOver: false }
-  let arrived = createDeferred<void>()
-  let taken = createDeferred<void>()
+  let arrived = Promise.withResolvers<void>()
+  let taken = Promise.withResolvers<void>()
   const pump = async (): Promise<void> => {
     for await (const item of source) {
       buffer.items.push(item)
@@ -30,8 +28,8 @@ export async function* readAhead<Item>(
     while (!buffer.isOver || buffer.items.length > 0) {
       await arrived.promise
       taken.resolve()
-      arrived = createDeferred()
-      taken = createDeferred()
+      arrived = Promise.withResolvers()
+      taken = Promise.withResolvers()
       buffer.bytes = 0
       if (buffer.items.length > 0) yield buffer.items.splice(0)
     }

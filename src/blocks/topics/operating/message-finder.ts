@@ -84,7 +84,7 @@ async function newestOf(
 async function readBetween(search: MessageSearch, of: Partition, from: number, end: number, limit: number) {
   const messages: MessageView[] = []
   let next = from
-  for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < maxEmptyReads; ) {
+  for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < maxEmptyReads;) {
     const reply = await readOnce(search, of, next)
     if (reply.records.length === 0) emptyReads++
     const wanted = reply.records.filter(({ offset }) => offset < end)

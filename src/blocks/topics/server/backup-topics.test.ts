@@ -28,7 +28,7 @@ const inTransaction = (id: string) => ({
 async function contentOf(log: Log, of: Partition) {
   const { start, highWatermark, open } = await log.state(of)
   const records: string[] = []
-  for (let offset = start; offset < (open[0]?.offset ?? highWatermark); ) {
+  for (let offset = start; offset < (open[0]?.offset ?? highWatermark);) {
     const reply = await log.read(of, { offset })
     for (const each of reply.records)
       records.push(`${each.offset} ${each.timeMs} ${Buffer.from(each.value ?? []).toString()}`)

@@ -205,7 +205,7 @@ async function* pagesOf(
   of: Partition,
   { start, highWatermark: end }: Record<'start' | 'highWatermark', number>,
 ) {
-  for (let offset = start; offset < end; ) {
+  for (let offset = start; offset < end;) {
     const { records, next } = await from.read(of, { offset }, call).catch((error: unknown) => {
       if (!isAlthingError(error, 'compacted')) throw error
       return { records: [], next: error.details?.['start'] as number }

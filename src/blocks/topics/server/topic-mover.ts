@@ -154,7 +154,7 @@ export class TopicMover implements LogMover {
     const { start, highWatermark, open } = await this.#withRetries(() => from.state(of))
     if (open[0] !== undefined) await this.#withRetries(() => this.#resolve(from, of, open[0]?.producer ?? ''))
     let offset = start
-    for (let before = -1; offset > before && offset < highWatermark && signal?.aborted !== true; ) {
+    for (let before = -1; offset > before && offset < highWatermark && signal?.aborted !== true;) {
       before = offset
       offset = await this.#withRetries(() => copyStep({ from, to, of }, offset))
     }

@@ -22,7 +22,7 @@ async function append(log: Log, from: number, to: number): Promise<void> {
 async function readAll(log: Log): Promise<string[]> {
   const { start, highWatermark } = await log.state(first)
   const values: string[] = []
-  for (let offset = start; offset < highWatermark; ) {
+  for (let offset = start; offset < highWatermark;) {
     const { records, next } = await log.read(first, { offset })
     values.push(...records.map(({ value }) => textFromBytes(value as Uint8Array)))
     offset = next

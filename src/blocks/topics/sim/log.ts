@@ -215,7 +215,7 @@ export class LogWorkload extends Workload {
   async #readAll(client: LogUser, partition: WatchedPartition, from = 0): Promise<void> {
     let end: number | undefined
     while (end === undefined) end = await this.#abortOpen(client, partition)
-    for (let offset = from; offset < end; ) {
+    for (let offset = from; offset < end;) {
       offset = Math.max(offset, partition.history.known.start)
       offset = (await client.read(partition, offset, 100))?.next ?? offset
     }

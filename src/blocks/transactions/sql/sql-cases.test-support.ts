@@ -4,7 +4,6 @@ import { open } from '../../althing.ts'
 import { bankWork } from '../sim/bank.ts'
 import { expectContract } from '../commit/participant-contract.test-support.ts'
 import { reject, retryAfter } from '../index.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { SqlTable } from '../../workflows/sql/sql-table.ts'
 import { OutboxOwners } from './outbox-owners.ts'
@@ -285,7 +284,7 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
   })
 
   test('a slow send is named but never repeated, and holds up only its own key', async () => {
-    const [got, answer] = [[] as unknown[], createDeferred<void>()]
+    const [got, answer] = [[] as unknown[], Promise.withResolvers<void>()]
     const send = ({ data }: OutboxMessage) => (got.push(data), data === 'a1' ? answer.promise : undefined)
     const { state, add, run, skipMinutes } = await relayOn(databaseOf(), 'slow_send', send)
     await add('partner', 'a1', 'a2')

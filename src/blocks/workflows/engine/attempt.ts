@@ -3,7 +3,6 @@
 // - `askToStop` fires the code's abort signal. The attempt's outcome is still whatever the code returns or throws.
 // - `end` fires it too, and fails the attempt once the code has stopped or `stopMs` has passed.
 // - `abandon` fires it, and fails the attempt at once. The code may still take effect afterwards.
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { stuckAfterMs } from '../../../core/block/stuck-work.ts'
@@ -35,7 +34,7 @@ export class Attempt {
   returned: unknown
   readonly #world: World
   readonly #limits: AttemptLimits
-  readonly #outcome = createDeferred<unknown>()
+  readonly #outcome = Promise.withResolvers<unknown>()
   readonly outcome = this.#outcome.promise
   #failure: { readonly reason: unknown } | undefined
   readonly #timers = new Map<TimerName, Timer>()

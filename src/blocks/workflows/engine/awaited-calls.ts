@@ -1,6 +1,5 @@
 // Creates the promises of a workflow's calls, and finds out which of them the function still awaits. A wait that the
 // function has left behind in a `Promise.race` must not consume a signal.
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { Components } from './components.ts'
 import { ProbedWait } from './probed-wait.ts'
 import { type Interest, interestIn, isCombined, trackInterest } from './promise-interest.ts'
@@ -8,14 +7,14 @@ import { type Interest, interestIn, isCombined, trackInterest } from './promise-
 export class AwaitedCalls {
   readonly #outcomes: Components['outcomes']
   readonly #unprobed: ProbedWait[] = []
-  readonly #openSteps = new Set<Deferred<unknown>>()
+  readonly #openSteps = new Set<PromiseWithResolvers<unknown>>()
 
   constructor(outcomes: Components['outcomes']) {
     this.#outcomes = outcomes
   }
 
-  newOutcome(isOpenWait: boolean): Deferred<unknown> {
-    const outcome = isOpenWait ? new ProbedWait() : createDeferred<unknown>()
+  newOutcome(isOpenWait: boolean): PromiseWithResolvers<unknown> {
+    const outcome = isOpenWait ? new ProbedWait() : Promise.withResolvers<unknown>()
     if (outcome instanceof ProbedWait) this.#unprobed.push(outcome)
     // The function may await another step first, and Node.js must not report this failure as unhandled.
     else outcome.promise.catch(() => {})
@@ -23,11 +22,11 @@ export class AwaitedCalls {
     return outcome
   }
 
-  openStep(outcome: Deferred<unknown>): void {
+  openStep(outcome: PromiseWithResolvers<unknown>): void {
     this.#openSteps.add(outcome)
   }
 
-  closeStep(outcome: Deferred<unknown>): void {
+  closeStep(outcome: PromiseWithResolvers<unknown>): void {
     this.#openSteps.delete(outcome)
   }
 
@@ -46,7 +45,7 @@ export class AwaitedCalls {
   }
 
   /** Returns `undefined` if the answer needs another probe. */
-  interestIn(outcome: Deferred<unknown>): Interest | undefined {
+  interestIn(outcome: PromiseWithResolvers<unknown>): Interest | undefined {
     const interest = interestIn(outcome.promise)
     if (interest !== 'wanted' || !(outcome instanceof ProbedWait)) return interest
     const isAbandoned = outcome.isAbandoned(this.#outcomes.count)

@@ -6,7 +6,6 @@
 //
 // `awaited` tracks which of those promises the function still awaits, so that an abandoned wait takes no signal.
 // An open step has no outcome yet. `scheduler.halt()` never settles: it stops that branch of the function.
-import type { Deferred } from '../../../core/base/deferred.ts'
 import type { StepTraits } from '../model/lifecycle.ts'
 import type { StepRecord } from '../model/run-record.ts'
 import type { Undo } from './activity-options.ts'
@@ -53,7 +52,7 @@ export interface CallState {
   readonly stepName: string
   readonly plan: CallPlan
   /** The promise that the function holds. */
-  readonly outcome: Deferred<unknown>
+  readonly outcome: PromiseWithResolvers<unknown>
   /** Absent until the history has the step. */
   step: StepRecord | undefined
   /** Absent until the work has begun. */

@@ -1,6 +1,5 @@
 // A run is fresh for a moment after this process has started it. Its first job probably comes to this process, which
 // then needs no read to run the first task, and no watch to get the result.
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 import type { RunRecord } from '../model/run-record.ts'
@@ -10,7 +9,7 @@ import type { RunCommit, RunHead } from '../storage/run-store.ts'
 export interface FreshRun extends RunHead {
   readonly jobId: string | undefined
   /** Resolves with the ended record, or with `undefined` if the run does not end in a first task here. */
-  readonly end: Deferred<RunRecord | undefined>
+  readonly end: PromiseWithResolvers<RunRecord | undefined>
   hasBegun?: boolean
   timeout?: Timer
 }
@@ -35,7 +34,7 @@ export class FreshRuns {
     { wake }: RunCommit,
     isStored: Promise<IsStored>,
   ): Promise<IsStored> {
-    const fresh: FreshRun = { path, record, jobId: wake?.id, end: createDeferred() }
+    const fresh: FreshRun = { path, record, jobId: wake?.id, end: Promise.withResolvers() }
     this.#byPath.set(path, fresh)
     let isNew: boolean | undefined
     try {

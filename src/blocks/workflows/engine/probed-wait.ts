@@ -2,10 +2,9 @@
 // what becomes of its result, but V8's async stack trace follows it. If the trace from a wait once reached the
 // workflow's function and no longer does, the function has left that wait behind in a race.
 import { callSites } from '../../../core/base/call-sites.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { onlyUseOf } from './promise-interest.ts'
 
-type Gate = Deferred<() => unknown>
+type Gate = PromiseWithResolvers<() => unknown>
 
 /** A trace that contains this function has reached the workflow's function. */
 export async function awaitWorkflowFunction(result: unknown): Promise<unknown> {
@@ -13,8 +12,8 @@ export async function awaitWorkflowFunction(result: unknown): Promise<unknown> {
 }
 
 /** The promise of a wait. It follows a gate promise, so a probe can run in the same async chain without settling it. */
-export class ProbedWait implements Deferred<unknown> {
-  #gate: Gate = createDeferred()
+export class ProbedWait implements PromiseWithResolvers<unknown> {
+  #gate: Gate = Promise.withResolvers()
   readonly promise: Promise<unknown> = this.#gate.promise.then((pass) => pass())
   /** Only an `awaited` wait is probed again. If in doubt, a wait stays `wanted` for good. */
   #state: 'new' | 'awaited' | 'abandoned' | 'wanted' = 'new'
@@ -42,7 +41,7 @@ export class ProbedWait implements Deferred<unknown> {
     if (use === undefined) this.#state = 'wanted'
     if (use === undefined || this.#state === 'wanted') return
     const sites = await new Promise<NodeJS.CallSite[]>((answer) => {
-      const next: Gate = createDeferred()
+      const next: Gate = Promise.withResolvers()
       const captureTrace = (): Promise<unknown> => {
         answer(callSites())
         return next.promise.then((pass) => pass())

@@ -4,7 +4,6 @@
 // The function gets one outcome in each turn of Node.js's event loop, so it has reached its next steps before it gets
 // another. Its course then depends only on the order of outcomes, which the history records. Steps run in other turns,
 // while the function is idle, so the random values that they draw never mix with the function's.
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { Heap } from '../../../core/base/heap.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
@@ -51,7 +50,7 @@ export class Scheduler {
   #sequence = 0
   #waitingBranches = 0
   #inFlight = 0
-  #wakeUp = createDeferred<void>()
+  #wakeUp = Promise.withResolvers<void>()
   #saveTimer: Timer | undefined
   #isLingering = false
 
@@ -107,7 +106,7 @@ export class Scheduler {
         return this.#saveTimer?.cancel()
       }
       // Work is in flight. Store the progress so far, and sleep until something happens.
-      this.#wakeUp = createDeferred()
+      this.#wakeUp = Promise.withResolvers()
       if (journal.lifecycle.hasUnsavedChanges) void this.save()
       const mayEndWait = !isDone() && (this.#waitingBranches > 0 || handlers.isListening)
       if (mayEndWait) signals.watch()
@@ -268,7 +267,7 @@ export class Scheduler {
 
   async #isNotifiedWithin(ms: number): Promise<boolean> {
     let hasTimedOut = false
-    this.#wakeUp = createDeferred()
+    this.#wakeUp = Promise.withResolvers()
     this.#isLingering = true
     const timer = housekeepingTimers(this.#deps.journal.world).after(ms, () => {
       hasTimedOut = true

@@ -28,7 +28,7 @@ export async function stageSignal(
   const start = run ? undefined : (await staging.findStartIn(transaction, path))?.record
   // If no job holds a staged start, a worker may just have stored the record.
   run ??= start ?? (await reads.record(path))
-  for (let id: string | undefined = sentIdOf(path, signal.name, signal.key); await reads.hasReceipt(id); ) {
+  for (let id: string | undefined = sentIdOf(path, signal.name, signal.key); await reads.hasReceipt(id);) {
     id = await idInLaterRun(parts, id, run)
     if (id === undefined) return 'duplicate'
   }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, expectTypeOf, test } from 'vitest'
 import { decodeRecord, encodeRecord } from '../adapters/keys/stored-record.ts'
 import { headText, runIn } from '../adapters/postgres/table-run.ts'
@@ -27,7 +27,7 @@ test('each stored field has a place in the record', () => {
   expect(toFlatRun(record)).toStrictEqual(flat)
 })
 
-test('any stored fields come back as they were, also unknown ones', () => {
+test('any stored fields come back as they were, also unknown ones', async () => {
   const known = fc.dictionary(fc.constantFrom(...storedFields), fc.jsonValue())
   const property = fc.property(known, unknownFields, (fields, unknown) => {
     // The step at which a run is parked means nothing once the run goes on.
@@ -35,7 +35,7 @@ test('any stored fields come back as they were, also unknown ones', () => {
     const flat = asJson({ ...fields, parkedAt, ...unknown }) as unknown as FlatRun
     expect(asJson(toFlatRun(fromFlatRun(flat)))).toEqual(flat)
   })
-  fc.assert(property, { seed, numRuns: 500 })
+  await fc.assert(property, { seed, numRuns: 500 })
 })
 
 const bug = { text: 'x is not a function', passes: 2 }
@@ -51,7 +51,7 @@ const statuses: RunStatus[] = [
   { state: 'terminated', endMs: 9, reason: 'parent-terminated', error: 'its parent was terminated', bug },
 ]
 
-test('a run in any state comes back from the keys and from the tables', () => {
+test('a run in any state comes back from the keys and from the tables', async () => {
   const steps = [
     { name: 'pay', kind: 'step', index: 0, atMs: 2, state: 'failed', attempts: 1, failures: 1 } as const,
   ]
@@ -80,7 +80,7 @@ test('a run in any state comes back from the keys and from the tables', () => {
     unknownFields,
     (status, update, extra) => {
       const run = updated(fromFlatRun({ ...first, checkedFrom: 0, steps }), update)
-      const record = asJson({ ...run, status, extra })
+      const record = asJson({ ...run, status, extra: extra as object })
       expect(decodeRecord(asJson(encodeRecord(record)))).toEqual(record)
       const stepRows = steps.map((step) => [JSON.stringify(step), null] as const)
       const row = [
@@ -101,7 +101,7 @@ test('a run in any state comes back from the keys and from the tables', () => {
       expect(runIn(row).record).toEqual(record)
     },
   )
-  fc.assert(property, { seed, numRuns: 300 })
+  await fc.assert(property, { seed, numRuns: 300 })
 })
 
 test('an impossible status does not type-check', () => {

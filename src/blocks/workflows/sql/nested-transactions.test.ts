@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Savepoints } from './nested-transactions.ts'
 
@@ -19,9 +19,9 @@ test('a transaction that is ended by hand is left alone', () => {
   expect(sent('commit', 'begin', 'rollback')).toEqual(['commit', 'begin', 'rollback'])
 })
 
-test('other statements pass unchanged', () => {
+test('other statements pass unchanged', async () => {
   const starts = fc.constantFrom('select ', 'rollback to a', 'commit prepared ', 'beginner', "do 'begin ")
-  fc.assert(
+  await fc.assert(
     fc.property(starts, fc.string(), (start, rest) => sent('begin', start + rest)[1] === start + rest),
   )
 })

@@ -5,9 +5,7 @@ import { checkedIsolation, type SqlTransactionSettings } from './transaction-opt
 
 /** A Kysely, Drizzle, Knex, Prisma or postgres.js instance. */
 export type Orm =
-  | { readonly transaction: unknown }
-  | { readonly $transaction: unknown }
-  | { readonly begin: unknown }
+  { readonly transaction: unknown } | { readonly $transaction: unknown } | { readonly begin: unknown }
 
 type Takes<Transaction> = (transaction: Transaction) => never
 

@@ -5,7 +5,6 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { interrupt } from '../../../core/block/interrupt.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { retryAfter } from '../../../core/retries/retry-errors.ts'
 import type { QueueService } from '../../queues/queue-service.ts'
@@ -89,7 +88,7 @@ export class KeyTurns {
     isWanted: (run: RunRecord) => boolean,
   ): Promise<RunRecord | undefined> {
     const { runs, world } = this.#parts
-    const found = createDeferred<RunRecord | undefined>()
+    const found = Promise.withResolvers<RunRecord | undefined>()
     const ifOfThisTurn = (record: RunRecord | undefined): RunRecord | undefined =>
       record?.dispatch.turn?.job === id ? record : undefined
     let isOver = false

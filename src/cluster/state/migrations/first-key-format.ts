@@ -40,7 +40,7 @@ function* pagesOf(values: EngineView, index: EngineView, partIds: readonly numbe
     return readerOf(checked(index.get(name), crc32(name)))
   }
   for (const partId of partIds) {
-    for (const part = read(partId); !part.isAtEnd; ) {
+    for (const part = read(partId); !part.isAtEnd;) {
       // A page's entry has three fields, of which only the id is needed.
       part.byteString()
       const id = part.uint()

@@ -1,6 +1,5 @@
 import { detached } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { putJson } from '../../block/key-operations.ts'
 import { isPermanent } from '../../contracts/background-failure.ts'
 import { ifError, isAlthingError } from '../../contracts/errors.ts'
@@ -35,7 +34,7 @@ export class Announcer {
   readonly #keep: Keep
   readonly #signal: AbortSignal
   /** The leases that still need a mark, each with the caller that waits for it, if any. */
-  readonly #unmarked = new Map<LeaseId, Deferred<void> | undefined>()
+  readonly #unmarked = new Map<LeaseId, PromiseWithResolvers<void> | undefined>()
   #presence: Promise<OwnPresence | undefined> | undefined
   /** The lease of the process's own entry. */
   #lease: KeptLease | undefined
@@ -53,7 +52,7 @@ export class Announcer {
   }
 
   /** Marks a lease in the background. */
-  add({ id, ttlMs }: KeptLease, marked?: Deferred<void>): void {
+  add({ id, ttlMs }: KeptLease, marked?: PromiseWithResolvers<void>): void {
     this.#unmarked.set(id, marked)
     this.#ttlMs = Math.min(entryTtlMs.max, Math.max(this.#ttlMs, ttlMs))
     this.#startWriting()
@@ -61,7 +60,7 @@ export class Announcer {
 
   /** Marks a lease without the delay. Resolves when the entry and the mark are stored, or a write has failed. */
   addNow(lease: KeptLease): Promise<void> | undefined {
-    const marked = this.#isFailing ? undefined : createDeferred<void>()
+    const marked = this.#isFailing ? undefined : Promise.withResolvers<void>()
     this.add(lease, marked)
     this.#hurry.abort()
     return marked?.promise
@@ -100,7 +99,7 @@ export class Announcer {
     const { world } = this.#parts
     this.#hurry = new AbortController()
     await pause(world, delayMs, this.#hurry.signal)
-    for (let failures = 0; this.#hasPendingWrites; ) {
+    for (let failures = 0; this.#hasPendingWrites;) {
       try {
         await this.#write()
         this.#isFailing = false

@@ -1,7 +1,6 @@
 import { anySignal } from '../../base/any-signal.ts'
 import { detached } from '../../base/async-context.ts'
 import { prefixRange } from '../../base/bytes.ts'
-import { createDeferred } from '../../base/deferred.ts'
 import { objectFromBytes } from '../../base/json-bytes.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { randomId } from '../../block/names.ts'
@@ -83,7 +82,7 @@ export class Holders {
     const announcer = (this.#announcer = new Announcer(this.#parts, id, this.#keep, signal))
     const unfollowed = new AbortController()
     const witness = new Witness(this.#parts, ownKey, anySignal([signal, unfollowed.signal]))
-    const checked = createDeferred<void>()
+    const checked = Promise.withResolvers<void>()
     const onState = ({ kvs, changed }: RangeState): void => {
       const isMissed = (key: string): boolean => {
         const value = kvs.get(key)?.value

@@ -63,7 +63,7 @@ export class SharedSlots {
 
   /** Both loops may renew a lease. The later renewal counts, whichever is acknowledged first. */
   advanceSentMs(slot: number, sentMs: number): void {
-    for (let seen = Atomics.load(this.#words, slot); numberOfBits(seen) < sentMs; )
+    for (let seen = Atomics.load(this.#words, slot); numberOfBits(seen) < sentMs;)
       seen = Atomics.compareExchange(this.#words, slot, seen, bitsOfNumber(sentMs))
   }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { effort } from '../../../../test/levels/level.ts'
@@ -42,7 +42,7 @@ describe('a message type', () => {
       fc.integer({ min: 1, max: 9 }),
     )
     await fc.assert(
-      fc.asyncProperty(versions, async (given) => {
+      fc.property(versions, async (given) => {
         const [oldest, sent, own] = given.toSorted((a, b) => a - b) as [number, number, number]
         const message = await upTo(sent, sent).encode([])
         const steps = Array.from({ length: own - sent }, (_, i) => sent + i)
@@ -206,9 +206,9 @@ const side = fc
     return fc.record({ schema: fc.constant(schema), data })
   })
 
-test('two forms that are accepted together read the data of each other', () => {
+test('two forms that are accepted together read the data of each other', async () => {
   let accepted = 0
-  fc.assert(
+  await fc.assert(
     fc.property(side, side, (one, other) => {
       const forms = [formOf(one.schema), formOf(other.schema)] as const
       try {

@@ -1,5 +1,4 @@
 // Remote calls in both directions between a worker and its sandbox, the process or thread that runs a processor file.
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { exactJson, parseExactJson } from '../../../core/base/exact-json.ts'
 import type { Any } from '../any.ts'
 
@@ -25,7 +24,7 @@ type Message = { readonly id: number } & (
 export class Calls {
   readonly #post: (envelope: object) => void
   readonly #serve: (method: string, args: Any[]) => unknown
-  readonly #open = new Map<number, Deferred<unknown>>()
+  readonly #open = new Map<number, PromiseWithResolvers<unknown>>()
   #lastId = 0
 
   constructor(post: (envelope: object) => void, serve: (method: string, args: Any[]) => unknown) {
@@ -34,7 +33,7 @@ export class Calls {
   }
 
   async ask(method: string, ...args: unknown[]): Promise<unknown> {
-    const answer = createDeferred<unknown>()
+    const answer = Promise.withResolvers<unknown>()
     this.#lastId += 1
     // Each argument is wrapped, because in a plain list JSON would turn `undefined` into `null`.
     this.#send({ id: this.#lastId, method, args: args.map((value) => ({ value })) })

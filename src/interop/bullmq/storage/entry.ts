@@ -17,13 +17,7 @@ import { BullKeys } from './bull-keys.ts'
 import type { JobPlace } from './job-place.ts'
 
 export type JobState =
-  | 'active'
-  | 'completed'
-  | 'delayed'
-  | 'failed'
-  | 'prioritized'
-  | 'waiting'
-  | 'waiting-children'
+  'active' | 'completed' | 'delayed' | 'failed' | 'prioritized' | 'waiting' | 'waiting-children'
 
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 

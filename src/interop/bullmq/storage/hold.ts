@@ -1,4 +1,3 @@
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -15,7 +14,7 @@ export class Hold {
   /** The source of the `AbortSignal` that is passed to the job's processor. */
   readonly cancelling = new LazySignal()
   /** Resolves when this worker no longer holds the job. */
-  readonly over = createDeferred<void>()
+  readonly over = Promise.withResolvers<void>()
   /** True once the processor has returned, so that the claim of the next job can be sent with this job's completion. */
   hasReturned = false
   /** True once this process has taken the job out of the state `active`. */

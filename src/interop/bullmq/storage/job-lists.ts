@@ -58,7 +58,7 @@ export async function listJobs(
   const offset = start < 0 ? Math.max(0, count + start) : start
   const wanted = (end < 0 ? count + end : end) + 1 - offset
   const entries: Entry[] = []
-  for (let from: Partial<JobQuery> = { offset }; selection !== undefined && entries.length < wanted; ) {
+  for (let from: Partial<JobQuery> = { offset }; selection !== undefined && entries.length < wanted;) {
     const limit = Math.min(maxPage, wanted - entries.length)
     const query = { ...selection, ...from, limit, isDescending: !isAscending }
     const { jobs, cursor } = await link.jobs.list(link.queue, query)

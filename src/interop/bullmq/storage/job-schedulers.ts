@@ -113,7 +113,7 @@ async function nextFreeTime(
   const { repeat, name } = scheduler
   const { every, count = 0, limit, endDate = Infinity } = repeat
   if (count >= (limit ?? Infinity)) return undefined
-  for (let afterMs = lastMs; ; ) {
+  for (let afterMs = lastMs; ;) {
     const fromMs = Math.max(edit.nowMs, afterMs ?? 0)
     const ms = every ? nextInterval(every, repeat, edit.nowMs, afterMs) : await strategy(fromMs, repeat, name)
     if (typeof ms !== 'number' || !(ms <= endDate)) return undefined

@@ -1,6 +1,5 @@
 // One gRPC call on the server, as bytes: messages in, messages out, and a status at the end.
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 import type { CallForm } from './call-form.ts'
 import { timeoutMsOf } from './framing.ts'
@@ -36,7 +35,7 @@ export class GrpcCall implements StreamListener {
   #timer: Timer | undefined
   #abort: AbortController | undefined
   #wakeReceiver: (() => void) | undefined
-  #drained: Deferred<void> | undefined
+  #drained: PromiseWithResolvers<void> | undefined
   /** This call's share of the server's `roomBytes`. */
   #chargedBytes = 0
   #isInputOver = false
@@ -115,7 +114,7 @@ export class GrpcCall implements StreamListener {
   send(message: Uint8Array): Promise<void> | undefined {
     if (this.#isEnded) return undefined
     if (this.#form.write(message)) return undefined
-    this.#drained ??= createDeferred()
+    this.#drained ??= Promise.withResolvers()
     return this.#drained.promise
   }
 

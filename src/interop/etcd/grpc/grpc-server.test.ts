@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders, type Settings } from 'node:http2'
 import { type AddressInfo, createServer } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { untilFired } from '../../../core/contracts/waiting.ts'
 import { HandTimers } from '../../../blocks/gateway/gateway-test-bed.test-support.ts'
@@ -100,7 +100,7 @@ const clientSettings = fc.record({
 })
 
 test("gives node:http2's client back what it sends, on random traffic", async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     clientSettings,
     fc.array(call, { maxLength: 20, size: 'max' }),
     async (settings, calls) => {

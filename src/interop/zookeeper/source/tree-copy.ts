@@ -79,7 +79,7 @@ export async function pathsBelow({ to, world }: MigrationTarget, top: string): P
   for (let level = 1; ; level++) {
     const countBefore = paths.length
     const { key: first, end } = childrenRange(top, level)
-    for (let key = first, hasMore = true; hasMore; ) {
+    for (let key = first, hasMore = true; hasMore;) {
       const page = { key, end, keysOnly: true, limit: pageKeys, skipCount: true }
       const { kvs, more } = await patiently(world, undefined, () => to.range(page))
       for (const kv of kvs) if (kv.lease === 0) paths.push(pathOf(kv.key, nodesPrefix))

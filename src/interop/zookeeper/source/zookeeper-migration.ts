@@ -153,7 +153,7 @@ export class ZooKeeperMigration {
       this.#watchRefusals = (await session.watch(from.top)) ? 0 : this.#watchRefusals + 1
       if (this.#watchRefusals > 0) return
     }
-    for (let known: Stamps | undefined; !signal.aborted; ) {
+    for (let known: Stamps | undefined; !signal.aborted;) {
       const startMs = world.clock.monotonicMs()
       this.#changed = new Set()
       const step = known === undefined ? 'copying' : 'following'

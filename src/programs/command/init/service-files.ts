@@ -64,12 +64,11 @@ function packageJson({ name, template, framework, althing }: Service): object {
       'check-workflows': 'tsc && althing workflows check dist/main.js',
       lint: 'oxlint src',
       start: 'tsc && node --enable-source-maps dist/main.js',
-      // Node.js 20 takes no patterns, and later versions no folders.
       test: 'oxlint src && tsc && cd dist && node --enable-source-maps --test --test-reporter=spec',
     },
     dependencies: { althing, ...withTestedVersions(dependencies), ...contents.dependencies },
     devDependencies: {
-      '@types/node': '^20.19.0',
+      '@types/node': '^26.0.0',
       ...withTestedVersions([...devDependencies, 'oxlint', 'typescript']),
       ...contents.devDependencies,
     },
@@ -79,8 +78,8 @@ function packageJson({ name, template, framework, althing }: Service): object {
 function tsconfig(framework: Service['framework']): object {
   return {
     compilerOptions: {
-      target: 'ES2023',
-      lib: ['ES2023', 'ESNext.Disposable'],
+      target: 'ES2025',
+      lib: ['ESNext'],
       module: 'NodeNext',
       types: ['node'],
       rootDir: 'src',

@@ -3,7 +3,6 @@ import https from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { hasOpenssl, TestAuthority } from '../../../world/certificates.test-support.ts'
@@ -324,7 +323,7 @@ describe('an event stream', () => {
     await using guarded = await openGuarded()
     const { bed, app, operate } = guarded
     const { token: overseer = '', id = '' } = await operate('access.token.create', { user: 'root' })
-    const bothOpen = createDeferred<void>()
+    const bothOpen = Promise.withResolvers<void>()
     let open = 0
     const count = (): void => {
       if (++open === 2) bothOpen.resolve()

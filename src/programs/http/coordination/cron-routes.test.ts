@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { CronService } from '../../../blocks/cron/cron.ts'
 import { operations } from '../../../blocks/cron/cron-operations.ts'
 import { NodeLogger } from '../../../world/logger.ts'
@@ -30,8 +29,8 @@ test('a schedule shows what is due and what runs, is paused, resumed, run now an
   const world = createNodeWorld({ dataFolder: bed.folder, logger: new NodeLogger('error') })
   const store = openClusterStore(world, { endpoints: [bed.server.node.address] })
   const cron = new CronService({ store, world, instance: 'worker-1' })
-  const started = createDeferred<void>()
-  const mayEnd = createDeferred<void>()
+  const started = Promise.withResolvers<void>()
+  const mayEnd = Promise.withResolvers<void>()
   await cron.schedule({
     name: 'jobs/report',
     schedule: '0 3 1 1 *',

@@ -1,4 +1,3 @@
-import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
@@ -15,7 +14,7 @@ export class LiveFeed {
   #isClosed = false
   #timer: Timer | undefined
   #latest: { readonly text: string; readonly atMs: number } | undefined
-  #next: Deferred<void> = createDeferred<void>()
+  #next: PromiseWithResolvers<void> = Promise.withResolvers<void>()
 
   /** `take` returns a snapshot as the text to send. */
   constructor(world: World, take: () => Promise<string>) {
@@ -69,7 +68,7 @@ export class LiveFeed {
       const text = await this.#take()
       this.#latest = { text, atMs: this.#world.clock.monotonicMs() }
       const waiters = this.#next
-      this.#next = createDeferred<void>()
+      this.#next = Promise.withResolvers<void>()
       waiters.resolve()
     } catch (error) {
       const message = 'could not collect live data for the console; trying again at the next interval'

@@ -45,7 +45,7 @@ test('a page that is full ends at its last find, so that the next one leaves non
   const keys = numbered(5_000)
   const { read } = storeOf(keys)
   const found: string[] = []
-  for (let key = '', more = true; more; ) {
+  for (let key = '', more = true; more;) {
     const page = await searchKeys(read, { key, end: null, contains: '7', limit: 100 })
     expect(page.kvs.length).toBeLessThanOrEqual(100)
     found.push(...page.kvs.map((kv) => kv.key))

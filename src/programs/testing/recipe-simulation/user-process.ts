@@ -1,5 +1,4 @@
 import { clientOn } from '../../../blocks/althing.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
@@ -57,7 +56,7 @@ export class UserProcess {
       this.#unfinished = programs.length
       for (const { name } of programs) died(name)
     })
-    const failed = createDeferred<never>()
+    const failed = Promise.withResolvers<never>()
     failed.promise.catch(() => {})
     const { engine, maxOutage, maxStallMs: maxStall, sharesKeeper } = this.#options.configuration
     const store = await openStore(base, this.#name, (error) => failed.reject(error))

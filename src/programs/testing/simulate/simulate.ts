@@ -1,7 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { FaultKind } from './faults.ts'
 import { withSimulatedGlobals } from './globals.ts'
@@ -74,7 +73,7 @@ async function runSeeds(scenario: Scenario, url: string | undefined, plan: Plan,
   const { threads = availableParallelism(), signal } = options
   const queue = SeedQueue.of(plan)
   const tally = new Tally()
-  const workerFailed = createDeferred<never>()
+  const workerFailed = Promise.withResolvers<never>()
   workerFailed.promise.catch(() => queue.endAt(0))
   const workerCount = url === undefined ? 0 : Math.min(threads, plan.seeds.length) - 1
   const workers = Array.from({ length: workerCount }, () =>

@@ -40,7 +40,7 @@ export class Tally {
 
   /** Resolves once all seeds up to index `last()` have run. That index may decrease meanwhile. */
   async complete(last: () => number): Promise<void> {
-    for (let index = 0; index <= last(); ) {
+    for (let index = 0; index <= last();) {
       if (this.hashes[index] !== undefined) index++
       else await new Promise<void>((resolve) => (this.#whenAdded = resolve))
     }

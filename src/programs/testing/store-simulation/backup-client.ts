@@ -142,7 +142,7 @@ export class BackupClient {
 /** Reads all keys of clients, page by page. The cluster's own keys begin with a zero byte. */
 async function allOf(store: ReturnType<typeof openClusterStore>): Promise<readonly KeyValue[]> {
   const found: KeyValue[] = []
-  for (let key = '\u0001'; ; ) {
+  for (let key = '\u0001'; ;) {
     const { kvs, more } = await store.range({ key, end: null })
     found.push(...kvs)
     const last = kvs.at(-1)

@@ -17,7 +17,6 @@ import { placeOf } from '../../../blocks/workflows/model/run-record.ts'
 import { type WorkflowStatus, statusOf } from '../../../blocks/workflows/model/workflow-status.ts'
 import { Uuids } from '../../../blocks/ids/uuids.ts'
 import { textFromBytes } from '../../../core/base/bytes.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { deleteKey, putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Store, TxnReply, TxnRequest } from '../../../core/contracts/store.ts'
@@ -162,7 +161,7 @@ export class SkippingJobs implements KeyedJobs {
   }
 
   awaiting<End>(path: string, end: Promise<End>, replyId?: string): Promise<End> {
-    const stuck = createDeferred<never>()
+    const stuck = Promise.withResolvers<never>()
     const caller = { path, replyId, isTest: inTest.getStore() === true, reject: stuck.reject }
     this.#callers.add(caller)
     this.#skips = 0

@@ -2,7 +2,6 @@ import { Althing } from '../../../blocks/althing.ts'
 import { openLocalStore } from '../../../blocks/open-stores.ts'
 import { TransactionService } from '../../../blocks/transactions/transaction-service.ts'
 import type { EraseStream } from '../../../core/block/run-output.ts'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -85,7 +84,7 @@ async function runOnce(
   // The runs with a crash would only repeat the log lines of the first run.
   const logger = crash === undefined ? new NodeLogger('error') : { log: () => {} }
   const real = withFakeableTime(createNodeWorld({ dataFolder: '.', logger }), false)
-  const ended = createDeferred<void>()
+  const ended = Promise.withResolvers<void>()
   real.clock.runDuring?.(ended.promise)
   const clock = new TestClock(real)
   const jobs = new SkippingJobs(await openLocalStore({ world: clock.world }), real, clock, crash)

@@ -1,5 +1,4 @@
 import { strict as check } from 'node:assert'
-import { createDeferred } from '../../../core/base/deferred.ts'
 import { blobLimits, type Blobs } from '../../../core/contracts/blobs.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { type BlobCases, type BlobScene, checkBytes, joined, patterned, streamOf } from '../blob-scene.ts'
@@ -15,7 +14,7 @@ async function stuckPut(
   blobs: Blobs,
   options?: CallOptions,
 ): Promise<{ put: Promise<unknown> }> {
-  const asked = createDeferred<void>()
+  const asked = Promise.withResolvers<void>()
   const body = async function* (): AsyncGenerator<Uint8Array> {
     yield byte
     asked.resolve()

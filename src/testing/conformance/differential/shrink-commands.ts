@@ -9,7 +9,7 @@ export async function shrinkCommands<T>(
   let attempts = 0
   for (let size = half(kept.length); ; size = half(size)) {
     const before = kept.length
-    for (let start = 0; start < kept.length && attempts < maxAttempts; ) {
+    for (let start = 0; start < kept.length && attempts < maxAttempts;) {
       const shorter = [...kept.slice(0, start), ...kept.slice(start + size)]
       attempts++
       if (await fails(shorter)) kept = shorter

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { Agora } from './agora.ts'
 import { type Althing, open, type Store } from '../../althing.ts'
@@ -174,7 +174,7 @@ describe('notifications', () => {
       post: 'bob/1',
       atMs: i,
     })
-    const lists = fc.sample(fc.array(fc.nat(40), { maxLength: 100, size: 'max' }), 30)
+    const lists = await fc.sample(fc.array(fc.nat(40), { maxLength: 100, size: 'max' }), { numRuns: 30 })
     const check = async (numbers: number[], index: number): Promise<void> => {
       await join(`a${index}`)
       for (const i of numbers) await agora.mailbox(`a${index}`, 'notify', [of(i)])

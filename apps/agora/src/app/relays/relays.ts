@@ -62,7 +62,7 @@ export class Relays {
     for (const author of wanted) shares[this.#options.log.partitionOf(author)]?.push(author)
     const posts: Post[] = []
     await this.#askAll(async (id, partition) => {
-      for (const share = shares[partition] ?? []; share.length > 0; ) {
+      for (const share = shares[partition] ?? []; share.length > 0;) {
         const authors = share.splice(0, maxSubjects)
         let page: Delivery | undefined
         do {

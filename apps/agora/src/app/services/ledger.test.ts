@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { book, emptyLedger, end, type Entry, type Ledger } from './ledger.ts'
 
 const entryOf = (i: number, credits = 1): Entry => ({ id: `tip-${i}`, atMs: i + 1, credits })
 
-test('a tip counts once if kept and never if undone, however often and late its steps are repeated', () => {
+test('a tip counts once if kept and never if undone, however often and late its steps are repeated', async () => {
   const steps = fc.array(fc.tuple(fc.nat(59), fc.boolean()), { minLength: 300, maxLength: 400 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       let ledger = emptyLedger
       const booked = new Set<number>()

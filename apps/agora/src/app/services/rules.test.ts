@@ -1,5 +1,5 @@
 // The parts of the services that need no store.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Post } from '../agents/records.ts'
 import { Heat } from './hot-posts.ts'
@@ -15,12 +15,12 @@ const postOf = (text: string, number = 1): Post => ({
 })
 
 describe('the index', () => {
-  test('finds what a scan of the posts that it keeps finds', () => {
+  test('finds what a scan of the posts that it keeps finds', async () => {
     const words = fc.array(fc.constantFrom('ab', 'CD', 'Été', 'E\u0301TE\u0301', 'gh', '__proto__'), {
       minLength: 1,
       maxLength: 3,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(words, { maxLength: 60, size: 'max' }), words, (texts, query) => {
         const index = new PostIndex(20)
         const posts = texts.map((text, i) => postOf(text.join(', '), i))

@@ -121,7 +121,7 @@ export class BlockWriter {
   /** Runs `work`. After a failure, restarts the whole block on a new pipeline without the node at fault. */
   async #withRecovery(work: () => Promise<void>): Promise<void> {
     const { link, world, timeoutMs } = this.#call
-    for (let endMs: number | undefined; ; ) {
+    for (let endMs: number | undefined; ;) {
       try {
         return await work()
       } catch (cause) {

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { createDeferred } from '../../../../core/base/deferred.ts'
 import { overriding } from '../../../../core/block/test-bed.test-support.ts'
 import { EndpointPool } from '../../../../cluster/client/endpoint-pool.ts'
 import { eventually, sleep } from '../../../../cluster/node/growing-cluster.test-support.ts'
@@ -99,7 +98,7 @@ describe('a write', () => {
             await until
           })(),
         )
-      const never = createDeferred<void>()
+      const never = Promise.withResolvers<void>()
       const abandoned = stalled('abandoned', never.promise)
       await stalled('slow', sleep(scene.world, 60_000))
       await sleep(scene.world, 3_400_000)

@@ -122,7 +122,7 @@ export class ClusterBlobs implements contract.Blobs {
   ): Promise<void> {
     const objectKey = blobKeys.object(checkBlobKey(key))
     checkConditions(options)
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const before = await this.#get(objectKey, options).catch(unchanged)
       assertConditions(key, objectOf(before)?.etag, options)
       if (before === undefined) return
@@ -160,7 +160,7 @@ export class ClusterBlobs implements contract.Blobs {
     const part = { number, size, etag: etag(), modifiedMs: this.#nowMs }
     const key = blobKeys.parts(write.content) + String(number).padStart(5, '0')
     const touch = putting(blobKeys.open(write.content), write.record)
-    for (let before: KeyValue | undefined; ; ) {
+    for (let before: KeyValue | undefined; ;) {
       const then = [
         putting(key, { ...part, blocks }),
         touch,
@@ -230,7 +230,7 @@ export class ClusterBlobs implements contract.Blobs {
   async raiseFence(fence: contract.BlobFence, options: CallOptions = {}): Promise<void> {
     checkFence(fence)
     const key = blobKeys.fence(fence.name)
-    for (let before: KeyValue | undefined; ; ) {
+    for (let before: KeyValue | undefined; ;) {
       const request = {
         compare: [isAsRead(key, before)],
         then: [putting(key, fence.token)],
@@ -334,7 +334,7 @@ export class ClusterBlobs implements contract.Blobs {
       { op: 'delete', key: blobKeys.open(write.content) } as const,
       ...more,
     ]
-    for (let before = seen; ; ) {
+    for (let before = seen; ;) {
       assertConditions(key, objectOf(before)?.etag, conditions)
       const replies = await write.transact(
         [isAsRead(objectKey, before), ...compare],

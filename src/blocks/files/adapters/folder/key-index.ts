@@ -32,7 +32,7 @@ export class KeyIndex {
     const after = byteStringFromText(listing.after)
     const end = prefixEnd(prefix) ?? null
     const page = new BlobPage(listing)
-    for (let from = after < prefix ? prefix : `${after}\0`; ; ) {
+    for (let from = after < prefix ? prefix : `${after}\0`; ;) {
       const info = firstOf(index, from, end)
       if (info === undefined || page.size === listing.limit)
         return page.finish({ hasMore: info !== undefined })

@@ -109,7 +109,7 @@ export class BlobTables {
     let partStart = 0
     for (const [id, size] of contents) {
       const stop = Math.min(size, end - partStart)
-      for (let at = Math.max(0, start - partStart); at < stop; ) {
+      for (let at = Math.max(0, start - partStart); at < stop;) {
         const first = Math.floor(at / chunkBytes)
         const next = Math.min(first + chunksPerRead, Math.ceil(stop / chunkBytes))
         const rows = await this.select<{ crc: number; data: Buffer }>(call, {

@@ -61,7 +61,7 @@ export class S3Uploads {
   async #listedParts(call: BlobCall, upload: UploadName): Promise<BlobPart[]> {
     const name = this.nameOf(upload)
     const parts: BlobPart[] = []
-    for (let marker: string | undefined; ; ) {
+    for (let marker: string | undefined; ;) {
       const request = { ...name, PartNumberMarker: marker }
       const page = await this.#bucket.ask(call, (s3, options) => s3.listParts(request, options))
       for (const part of page.Parts ?? []) {
@@ -104,7 +104,7 @@ export class S3Uploads {
   async #listUploads(call: BlobCall, Prefix: string): Promise<BlobUpload[]> {
     const bucket = this.#bucket
     const uploads: BlobUpload[] = []
-    for (let markers: { KeyMarker?: string; UploadIdMarker?: string } = {}; ; ) {
+    for (let markers: { KeyMarker?: string; UploadIdMarker?: string } = {}; ;) {
       const request = { Bucket: bucket.name, Prefix, EncodingType: 'url', ...markers } as const
       const page = await bucket.ask(call, (s3, options) => s3.listMultipartUploads(request, options))
       for (const { Key, UploadId = '', Initiated } of page.Uploads ?? []) {

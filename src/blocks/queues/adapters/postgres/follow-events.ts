@@ -1,7 +1,6 @@
 // Streams a queue's events from the table `job_events`, and waits for a notification at its end. The position `12-3`
 // means that the first three events of the row at offset 12 were seen. Offset 0 asks for the oldest.
 import { reportFailure } from '../../../../core/contracts/background-failure.ts'
-import { createDeferred } from '../../../../core/base/deferred.ts'
 import { asAlthingError } from '../../../../core/contracts/errors.ts'
 import type { JobEventBatch, JobEventsOptions, StoredJobEvent } from '../../../../core/contracts/job-store.ts'
 import { settledWithin } from '../../../../core/contracts/waiting.ts'
@@ -30,7 +29,7 @@ export async function* followEvents(
     seenInRow = 0
   }
   let wasAnnounced = false
-  let woken = createDeferred<void>()
+  let woken = Promise.withResolvers<void>()
   const wake = (): void => woken.resolve()
   const isOver = (): boolean => signal?.aborted === true
   const stop = notices.listen(queue, [endOf === undefined ? 'all' : `ends/${endOf}`], () => {
@@ -40,7 +39,7 @@ export async function* followEvents(
   signal?.addEventListener('abort', wake)
   try {
     for (let isFirst = true; !isOver(); isFirst = false) {
-      woken = createDeferred()
+      woken = Promise.withResolvers()
       const query = endOf === undefined ? { from: start } : { from: start, endOf, wasAnnounced }
       wasAnnounced = false
       const [from, next, end, rows] = await readPage({ world, calls }, queue, query, signal)

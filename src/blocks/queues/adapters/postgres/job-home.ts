@@ -32,7 +32,7 @@ export async function findHome(access: PostgresAccess, { willWrite = false }): P
   let tables = await openTables(access)
   try {
     // One call tries to start the move only once.
-    for (let mayMove = true; ; ) {
+    for (let mayMove = true; ;) {
       let kv = await read()
       if (tables === undefined) {
         tables = await openTables(access)

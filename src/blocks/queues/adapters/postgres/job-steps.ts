@@ -28,8 +28,7 @@ export const jobsPerPart = 1_000
 type ClaimAnswer = [token: number, isRated: boolean, afterMs: number | null, place?: number, noMeta?: boolean]
 /** An answer for each command, or the reason why the step was refused. */
 export type StepAnswer =
-  | unknown[]
-  | { readonly refused: string; readonly lease?: number; readonly limit?: number }
+  unknown[] | { readonly refused: string; readonly lease?: number; readonly limit?: number }
 /** The claimed jobs by `QUEUE/DELIVERY`, or those of a plain call's only claim. */
 export type ClaimedJson = Readonly<Record<string, readonly JobJson[]>> | ClaimColumns
 

@@ -1,7 +1,6 @@
 // The job store on Redis. Lua scripts (`scripts/`) do the work, on the store's connection, and pub/sub wakes workers.
 // Each queue has an event log of numbered entries. An entry holds the events of one script call. The position `12-3`
 // means that the reader is at entry 12, and has seen its first three events.
-import { createDeferred } from '../../../../core/base/deferred.ts'
 import { flattened } from '../../../../core/base/flattened.ts'
 import { asAlthingError, invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
 import type {
@@ -81,7 +80,7 @@ export class RedisJobs implements JobStore {
     options?: CallOptions,
   ): Promise<(StoredJob | undefined)[]> {
     const found = new Map<string, StoredJob>()
-    for (let next = 0; next < ids.length; ) {
+    for (let next = 0; next < ids.length;) {
       const page = ids.slice(next, next + maxPageJobs)
       const [count, jobs] = await this.#read<[number, Buffer]>('get', queue, page, options)
       for (const job of jobsOf(jobs)) found.set(job.id, job)
@@ -135,7 +134,7 @@ export class RedisJobs implements JobStore {
     after?: string,
     signal?: AbortSignal,
   ): AsyncIterable<JobEventBatch> {
-    let woken = createDeferred<void>()
+    let woken = Promise.withResolvers<void>()
     let wasAnnounced = after !== undefined
     // A listener is also called without a message, when one may have been lost. One of the two wakes the reader then.
     const onAnnounced = (message: string | undefined): void => {
@@ -152,7 +151,7 @@ export class RedisJobs implements JobStore {
     let from = seenEvents > 0 ? entry + 1 : entry
     try {
       for (let isFirst = true; ; isFirst = false) {
-        woken = createDeferred()
+        woken = Promise.withResolvers()
         const query = { id, from, wasAnnounced }
         wasAnnounced = false
         const [newest, trimmed, found] = await this.#readLog('ending', queue, query, signal)
@@ -169,7 +168,7 @@ export class RedisJobs implements JobStore {
   }
 
   async *#allEvents(queue: string, after?: string, signal?: AbortSignal): AsyncIterable<JobEventBatch> {
-    let woken = createDeferred<void>()
+    let woken = Promise.withResolvers<void>()
     const stop = this.#channels.listen(this.#channel(queue, 'events'), () => woken.resolve())
     try {
       const [newestAtStart, trimmedAtStart] = await this.#readLog('events', queue, noEntry, signal)
@@ -177,7 +176,7 @@ export class RedisJobs implements JobStore {
       const position = after === '0-0' ? `${trimmedAtStart + 1}-0` : (after ?? `${newestAtStart + 1}-0`)
       yield { kind: 'watching', position }
       for (let [from = 0, seen = 0] = position.split('-').map(Number); ; seen = 0) {
-        woken = createDeferred()
+        woken = Promise.withResolvers()
         const [newest, trimmed, ...entries] = await this.#readLog('events', queue, from, signal)
         if (from <= trimmed) yield { kind: 'missed', position: `${trimmed + 1}-0` }
         const events = entries.flatMap(([entry, bytes]) =>

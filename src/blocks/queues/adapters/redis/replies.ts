@@ -64,7 +64,7 @@ class Unpacker {
 /** Decodes jobs as `shown` in `scripts/layout.ts` packs them. With the name of their queue, the jobs get fences. */
 export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
   const jobs: StoredJob[] = []
-  for (const reader = new Unpacker(bytes); reader.hasMore; ) {
+  for (const reader = new Unpacker(bytes); reader.hasMore;) {
     const id = reader.terminated()
     const token = reader.double()
     const worker = reader.terminated()
@@ -99,7 +99,7 @@ export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
 /** Decodes a log entry. An event's position is `ENTRY-COUNT`, but the last event's is the start of the next entry. */
 export function eventsOf(entry: number, bytes: Buffer): StoredJobEvent[] {
   const events: StoredJobEvent[] = []
-  for (const reader = new Unpacker(bytes); reader.hasMore; )
+  for (const reader = new Unpacker(bytes); reader.hasMore;)
     events.push({
       id: reader.terminated(),
       from: reader.state(),

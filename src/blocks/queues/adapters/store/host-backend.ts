@@ -70,7 +70,7 @@ export class HostBackend implements Backend {
     options: CallOptions,
   ): Promise<{ result: Result; revision: number }> {
     const { model } = this.#host
-    for (let hasYielded = false; ; ) {
+    for (let hasYielded = false; ;) {
       // A commit proves that this replica was current. If nothing is written, a read barrier must prove it.
       let result = evaluate(model)
       if (result.then.length === 0) result = await this.read(evaluate, options)

@@ -25,7 +25,7 @@ export async function* followEvents(
   const [revision, seen = 0] = after?.split('-').map(Number) ?? []
   let fromRevision = revision === 0 ? 1 : revision
   let isWatching = false
-  for (let isBehind = true; isBehind && !signal.aborted; ) {
+  for (let isBehind = true; isBehind && !signal.aborted;) {
     isBehind = false
     for await (const batch of store.watch({ ...range, fromRevision, signal })) {
       if (!isWatching) yield { kind: 'watching', position: after ?? `${batch.revision + 1}-0` }

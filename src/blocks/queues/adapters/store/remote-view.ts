@@ -22,7 +22,7 @@ export async function readRemotely<Result>(
   evaluate: (view: KeyView) => Result,
   options?: CallOptions,
 ): Promise<Result> {
-  for (let view = new RemoteView(store, options), restarts = 0; ; ) {
+  for (let view = new RemoteView(store, options), restarts = 0; ;) {
     const result = evaluate(view)
     if (view.isComplete) return result
     try {

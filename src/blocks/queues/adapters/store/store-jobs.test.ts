@@ -245,7 +245,7 @@ test('small transactions drain a backlog with keys and delays in order, and leav
       ...many(200, (i) => ({ key: `k${i % 70}`, state: 'delayed', atMs: 1, body: 'x'.repeat(5 * i) })),
     )
     const last = new Map<string, number>()
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const { jobs, retryAfterMs } = await s.claim(100)
       isDone = jobs.length === 0 && retryAfterMs === undefined
       for (const { id, key, body } of jobs) {

@@ -94,7 +94,7 @@ export class StoreJobs implements JobStore {
   async queues(options?: CallOptions): Promise<readonly string[]> {
     this.#assertOpen()
     const names: string[] = []
-    for (let range = prefixRange(queuesRoot); ; ) {
+    for (let range = prefixRange(queuesRoot); ;) {
       const firstKey = { ...range, limit: 1, skipCount: true, keysOnly: true }
       const [found] = (await this.#store.range(firstKey, options)).kvs
       if (found === undefined) return names.sort()

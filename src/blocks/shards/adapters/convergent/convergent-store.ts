@@ -257,7 +257,7 @@ export class ConvergentStore implements Store {
   async #deleteRange(operation: Delete, plan: Plan): Promise<ConvergentAnswer[]> {
     const answers: ConvergentAnswer[] = []
     const clearShard = async (shard: number): Promise<void> => {
-      for (let key: ByteString | undefined = operation.key; key !== undefined; ) {
+      for (let key: ByteString | undefined = operation.key; key !== undefined;) {
         const answer = await this.#ask(shard, { ...operation, key }, plan)
         answers.push(answer)
         key = answer.next

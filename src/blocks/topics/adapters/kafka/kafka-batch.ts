@@ -3,7 +3,6 @@
 import { compressionsAlgorithmsByBitmask, crc32c } from '@platformatic/kafka'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { decompress as decompressZstd } from 'fzstd'
 import { errorText } from '../../../../core/base/error-text.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import {
@@ -72,7 +71,7 @@ export async function encodeBatch(
 /** Stops at a batch that the broker has truncated, or once the batches have expanded to the largest read size. */
 export function decodeBatches(bytes: Buffer): Batch[] {
   const batches: Batch[] = []
-  for (let rest = bytes, expanded = 0; rest.length > at.magic && expanded < logLimits.maxReadBytes; ) {
+  for (let rest = bytes, expanded = 0; rest.length > at.magic && expanded < logLimits.maxReadBytes;) {
     const size = at.leaderEpoch + rest.readUInt32BE(at.length)
     if (size > rest.length) break
     if (rest[at.magic] !== 2)
@@ -99,8 +98,6 @@ function bodyOf(batch: Buffer): Buffer {
   const codec = body.length === 0 ? 0 : batch.readInt16BE(at.attributes) & attributeBits.codec
   const algorithm = compressionsAlgorithmsByBitmask[codec]
   if (algorithm?.available === true) return algorithm.decompressSync(body)
-  // Node.js has Zstandard from 22.15 on.
-  if (codec === attributeBits.zstd) return Buffer.from(decompressZstd(body))
   throw new Error(`its compression ${codec} is unknown`)
 }
 

@@ -125,7 +125,7 @@ from unnest($1::text[], $2::text[]) n(key, channel)`
     this.#isPolling = true
     this.#listener.start()
     const { world } = this.#tables.access
-    for (let delayMs = pollMs.min; ; ) {
+    for (let delayMs = pollMs.min; ;) {
       await pause(world, delayMs < pollMs.max ? delayMs : untilTickMs(world.clock, delayMs), this.#closing)
       if (this.#waiting.size === 0 || this.#closing.aborted) break
       delayMs = (await this.#wakeDue()) ? pollMs.min : Math.min(pollMs.max, delayMs * 1.25)

@@ -17,7 +17,7 @@ const maxKeys = 500_000
 
 /** Compacts a topic's partitions that need it, like Kafka's cleaner. The client does it: SQL cannot decode batches. */
 export async function compactTopic(tables: BlockTables, topic: string, signal: AbortSignal): Promise<void> {
-  for (let after = -1; ; ) {
+  for (let after = -1; ;) {
     const [claim] = (await tables.run(tables.statement('log_claim', [topic, after]), signal)) as Claim[]
     if (claim === undefined) return
     await compactPartition({ tables, claim, signal })
@@ -56,7 +56,7 @@ async function compactPartition(compaction: Compaction): Promise<void> {
 
 async function* pagesOf({ tables, claim, signal }: Compaction, from: number, end: number) {
   const of = { topic: claim.topic, partition: claim.number }
-  for (let offset = from; offset < end; ) {
+  for (let offset = from; offset < end;) {
     signal.throwIfAborted()
     try {
       const { batches, next } = await readPage(tables, of, offset, logLimits.readBytesDefault)

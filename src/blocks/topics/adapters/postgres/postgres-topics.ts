@@ -168,11 +168,11 @@ class PostgresTopics implements LogServer {
       if (typeof reply === 'number') throw pastEnd(of, offset, reply)
       return reply
     }
-    for (let isDone = false; !isDone; ) isDone = await call.change(step)
+    for (let isDone = false; !isDone;) isDone = await call.change(step)
   }
 
   async applyRetention({ name, compact }: TopicSettings, call: LogCall): Promise<void> {
-    for (let isDone: boolean | null = false; !isDone; ) {
+    for (let isDone: boolean | null = false; !isDone;) {
       isDone = await this.#tables.call<boolean | null>('log_expire', [name], call.signal)
       if (isDone === null) throw noTopic(name)
     }

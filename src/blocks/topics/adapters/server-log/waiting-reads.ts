@@ -1,4 +1,3 @@
-import { createDeferred } from '../../../../core/base/deferred.ts'
 import type { ReadReply, ReadRequest } from '../../../../core/contracts/log.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 
@@ -19,7 +18,7 @@ export class WaitingReads {
     readOnce: () => Promise<ReadReply>,
   ): Promise<ReadReply> {
     if (waitMs === 0) return await readOnce()
-    const woken = createDeferred<void>()
+    const woken = Promise.withResolvers<void>()
     const wake = (): void => woken.resolve()
     const waiters = this.#waiting.get(channel) ?? new Set()
     this.#waiting.set(channel, waiters.add(wake))

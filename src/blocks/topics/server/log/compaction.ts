@@ -126,7 +126,7 @@ export class Compaction {
   }
 
   async *#framesOf(base: number, end: number): AsyncIterable<Frame[]> {
-    for (let offset = base; offset < end; ) {
+    for (let offset = base; offset < end;) {
       const frames = (await this.#options.segments.read(offset, stepBytes)).filter(
         (frame) => frame.end <= end,
       )

@@ -42,7 +42,7 @@ async function* framesOf(
   highWatermark: number,
   segments: Segments,
 ): AsyncIterable<Uint8Array> {
-  for (let offset = model.start; offset < highWatermark; ) {
+  for (let offset = model.start; offset < highWatermark;) {
     const frames = (await segments.read(offset, readBytes)).filter(({ end }) => end <= highWatermark)
     if (frames.length > 0) yield Buffer.concat(frames.flatMap(({ head, batch }) => [head, batch]))
     offset = frames.at(-1)?.end ?? highWatermark

@@ -51,7 +51,7 @@ export class MissedDeletions {
 
 async function offsetsBetween(fetch: FetchFrames, base: number, end: number): Promise<Set<number>> {
   const offsets = new Set<number>()
-  for (let offset = base; offset < end; ) {
+  for (let offset = base; offset < end;) {
     const frames = await fetch(offset)
     const records: LogRecord[] = []
     for (const frame of frames) if (frame.offset < end) readBatch(frame.batch, frame, offset, records)

@@ -252,7 +252,7 @@ export class PartitionHost implements GroupCopy {
     const { fetch, world, settings } = this.#options
     assert(fetch !== undefined, 'a copy that has a leader can reach it')
     this.#missedDeletions.suspect(world.clock.wallMs())
-    for (let goal = Infinity; segments.end < goal; ) {
+    for (let goal = Infinity; segments.end < goal;) {
       const { low: base, high: end, frames } = decodeFrames(await fetch(from, segments.end))
       goal = Math.min(goal, end)
       if (base > segments.end) segments.dropBefore(base)

@@ -13,7 +13,7 @@ export async function recoverSegments(files: GroupFiles, durableEnd: number): Pr
   const found = (await disk.list(directory)).flatMap((name) => segmentBase(name) ?? [])
   const needed = found.filter((base) => base < durableEnd)
   const kept: Segment[] = []
-  for (let base = needed[0]; base !== undefined; ) {
+  for (let base = needed[0]; base !== undefined;) {
     const sealed = new Segment(directory, base)
     if (base !== needed.at(-1)) await withFile(disk, sealed, (file) => sealed.readTrailer(file))
     // Files that begin inside this one are left over from a compaction that merged them into it.

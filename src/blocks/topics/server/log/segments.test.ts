@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesFromText, textFromBytes } from '../../../../core/base/bytes.ts'
 import { asAlthingError } from '../../../../core/contracts/errors.ts'
@@ -50,7 +50,7 @@ class Copy {
 
   async records(from = 0): Promise<LogRecord[]> {
     const records: LogRecord[] = []
-    for (let offset = from; offset < this.segments.end; ) {
+    for (let offset = from; offset < this.segments.end;) {
       const frames = await this.segments.read(offset, 1)
       for (const frame of frames) readBatch(frame.batch, frame, offset, records)
       offset = frames.at(-1)?.end ?? Number.NaN
@@ -177,7 +177,7 @@ describe('compaction', () => {
 
   test('keeps the newest record of every key at its offset, and in the end no other', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), async (steps) => {
         const copy = await new Copy().open()
         const all: Change[] = []
         for (const { changes, compression, then } of steps) {

@@ -240,7 +240,7 @@ export class Segments {
       if (segment === undefined || segment.base >= writtenEnd) return []
       const limit = segment === active ? writtenBytes : segment.bytes
       const file = await this.#fileOf(segment)
-      for (let position = await segment.positionBefore(file, isPast); position < limit; ) {
+      for (let position = await segment.positionBefore(file, isPast); position < limit;) {
         const frames = await segment.readFrames(file, position, maxBytes + indexStrideBytes, limit)
         const first = frames.findIndex(isWanted)
         if (first >= 0) return frames.slice(first)

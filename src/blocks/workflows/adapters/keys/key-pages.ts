@@ -172,7 +172,7 @@ export class KeyPage {
     const range = prefixRange(list + this.#namePrefix)
     const isRecords = list === keys[place]
     const firstKey = list + from > range.key ? list + from : range.key
-    for (let key = firstKey, more = key < range.end; more; ) {
+    for (let key = firstKey, more = key < range.end; more;) {
       const limit = this.#batchSize()
       const page = await this.#store.range({ key, end: range.end, limit, skipCount: true }, this.#call)
       const paths = page.kvs.map((kv) => kv.key.slice(list.length))

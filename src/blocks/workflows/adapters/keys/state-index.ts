@@ -100,7 +100,7 @@ export const indexUpkeep = {
 
   /** Removes stale entries in a small store. It takes no claim, so it writes nothing unless an entry is stale. */
   async tidy(store: Store, signal: AbortSignal): Promise<void> {
-    for (let from: string | undefined = ''; from !== undefined; )
+    for (let from: string | undefined = ''; from !== undefined;)
       ({ from } = await repairPage(store, [listRange], from, signal))
   },
 }
@@ -123,7 +123,7 @@ async function repairPage(
   let read = 0
   let kept = 0
   for (const range of ranges.filter(({ end }) => from < end))
-    for (let key = from > range.key ? from : range.key, more = true; more; ) {
+    for (let key = from > range.key ? from : range.key, more = true; more;) {
       const page = await store.range({ key, end: range.end, limit: batchSize, skipCount: true }, { signal })
       kept += await (range === listRange ? removeStale : repairRecords)(store, page.kvs, signal)
       read += page.kvs.length

@@ -110,7 +110,7 @@ async function newestOfBoth(
   for (const search of both) {
     const matches: FoundRun[] = []
     // Runs of one millisecond may come in any order, so it reads past the last time that the page needs.
-    for (let page: RunPage | undefined; page === undefined || page.cursor !== undefined; ) {
+    for (let page: RunPage | undefined; page === undefined || page.cursor !== undefined;) {
       page = await search.page({ ...query, started, cursor: page?.cursor }, options)
       matches.push(
         ...page.runs.filter((run) => timeOf(run) < lastMs || (timeOf(run) === lastMs && run.path < path)),

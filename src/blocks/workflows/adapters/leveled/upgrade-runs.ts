@@ -109,7 +109,7 @@ async function inBatches(
   const failed: string[] = []
   let limit = maxCount
   for (const prefix of [keys.open, keys.ended])
-    for (let { key, end } = prefixRange(prefix), more = true; more; )
+    for (let { key, end } = prefixRange(prefix), more = true; more;)
       try {
         const page = await store.range({ key, end, limit, skipCount: true })
         for (const kvs of inChunks(page.kvs, estimatedBytes, { bytesMax: limit * bytesPerRun })) {

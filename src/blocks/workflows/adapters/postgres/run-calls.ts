@@ -21,10 +21,7 @@ export interface SentCommit {
  * or `use-queue` if the queue is paused. An object says why the store refused the commit's key writes.
  */
 export type CommitReply =
-  | boolean
-  | number
-  | 'use-queue'
-  | { readonly refused: string; readonly lease?: number }
+  boolean | number | 'use-queue' | { readonly refused: string; readonly lease?: number }
 
 type Queue<Request, Reply> = BatchQueue<Request, Reply, Statement, readonly Row[]>
 /** What `commit_runs` returns: a reply for each commit, the queues that got jobs, and the watches to notify. */

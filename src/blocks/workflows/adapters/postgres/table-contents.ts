@@ -40,7 +40,7 @@ export class TableContents implements RunContents {
         select r, name, id, sum(bytes) over (order by name, id rows unbounded preceding) - bytes as before
         from ${schema}.runs r where (name, id) > ($1, $2) order by name, id limit ${pageRows}
       ) page where before < ${pageBytes} order by name, id))`
-    for (let after: readonly unknown[] = ['', '']; ; ) {
+    for (let after: readonly unknown[] = ['', '']; ;) {
       const rows = (await this.#calls.select(page, after, call)) as WholeRow[]
       const [last] = rows.at(-1) ?? []
       if (last === undefined) return
@@ -52,7 +52,7 @@ export class TableContents implements RunContents {
   async *receipts(): AsyncGenerator<StoredReceipt[]> {
     const page = `to_json(array(select json_build_object('isReply', is_reply, 'id', id, 'untilMs', until_ms, 'body', body)
       from ${this.#schema}.run_receipts where (is_reply, id) > ($1, $2) order by is_reply, id limit ${pageRows}))`
-    for (let after: readonly unknown[] = [false, '']; ; ) {
+    for (let after: readonly unknown[] = [false, '']; ;) {
       const rows = (await this.#calls.select(page, after, call)) as StoredReceipt[]
       const last = rows.at(-1)
       if (last === undefined) return

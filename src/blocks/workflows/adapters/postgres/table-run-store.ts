@@ -1,5 +1,4 @@
 import { endingWith } from '../../../../core/base/ending-with.ts'
-import { createDeferred } from '../../../../core/base/deferred.ts'
 import { digestOf } from '../../../../core/block/digest.ts'
 import { fenceCompare, fencedTxn, staleToken } from '../../../../core/block/fencing.ts'
 import { untilRoom } from '../../../../core/block/insist.ts'
@@ -362,7 +361,7 @@ export class TableRunStore implements RunTables {
     signal: AbortSignal,
     see: (state: State | null, resolve: (end: End | undefined) => void) => void,
   ): Promise<End | undefined> {
-    const end = createDeferred<End | undefined>()
+    const end = Promise.withResolvers<End | undefined>()
     const watcher = { ...place, events: runEvents.end, fail: end.reject }
     const stop = this.#watches.add<State>({ ...watcher, see: (state) => see(state, end.resolve) })
     return untilAborted(end.promise, signal).finally(stop)

@@ -80,7 +80,7 @@ export class TableSearch implements RunSearch {
       const codes = wanted.filter(
         (code) => part === 'newest' || part === (code <= lastOpenState ? 'open' : 'ended'),
       )
-      for (let isDone = codes.length === 0; !isDone; ) {
+      for (let isDone = codes.length === 0; !isDone;) {
         const size = reads++ === 0 ? Math.min(query.limit, pageSize) : pageSize
         const found = await this.#read(query, codes, after, size, options)
         isDone = found.length < size

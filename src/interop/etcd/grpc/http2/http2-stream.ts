@@ -167,7 +167,7 @@ export class Http2Stream implements DataSource {
   #dequeue(bytes: number): Buffer {
     const queue = this.#queue
     const parts: Buffer[] = []
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const chunk = queue[this.#queueAt] as Buffer
       parts.push(chunk.length <= left ? chunk : chunk.subarray(0, left))
       if (chunk.length <= left) this.#queueAt++

@@ -102,7 +102,7 @@ export class RawClient {
 
   #take(bytes: Buffer): void {
     this.writes++
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = at + frameHeadBytes + bytes.readUIntBE(at, 3)
       const head = {
         type: bytes.readUInt8(at + 3),
