@@ -34,8 +34,8 @@ export const clients = {
   undici: (url, timeout) => request(url, signalOf(timeout)),
   axios: (url, timeout) => axios(url, { timeout, proxy: false }),
   'axios, returning': (url, timeout) => axios(url, { timeout, proxy: false, validateStatus: null }),
-  got: (url, timeout) => got(url, { retry: { limit: 0 }, timeout: { request: timeout } }),
-  'got, returning': (url, timeout) =>
+  got: (url, timeout): Promise<unknown> => got(url, { retry: { limit: 0 }, timeout: { request: timeout } }),
+  'got, returning': (url, timeout): Promise<unknown> =>
     got(url, { retry: { limit: 0 }, timeout: { request: timeout }, throwHttpErrors: false }),
   ky: (url, timeout) => ky(url, { retry: 0, timeout }),
   stripe(url, timeout) {

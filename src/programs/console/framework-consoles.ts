@@ -7,7 +7,7 @@ import { streamedBody } from '../http/request-body.ts'
 import type { Visitor } from './console-guard.ts'
 import type { FetchConsoleOptions, MountConsoleOptions } from './console-options.ts'
 import { MountedConsole, type MountedRequest } from './mounted-console.ts'
-import { currentRoute, type HonoRouted } from '../../frameworks/hono/hono-route.ts'
+import { currentRoute, type HonoRouted } from '../../core/base/hono-route.ts'
 
 /** The parts of Fastify's request that `authorize` can use without a type annotation. */
 interface FastifyLikeRequest {
