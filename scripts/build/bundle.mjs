@@ -64,10 +64,12 @@ const ownUrls = {
       )
     },
   },
-  renderChunk: (code) =>
-    code.includes('__pathToUrl')
-      ? onSameLines(`import { pathToFileURL as __pathToUrl } from "node:url"; ${code}`)
-      : null,
+  renderChunk(chunk) {
+    // The bundler adds this call itself, to each chunk whose packages call `require`.
+    const code = chunk.replace('__createRequire(import.meta.url)', `__createRequire(${ownUrl})`)
+    if (!code.includes('__pathToUrl')) return null
+    return onSameLines(`import { pathToFileURL as __pathToUrl } from "node:url"; ${code}`)
+  },
 }
 
 /** A package that a module requires at its first use is put in too, and still loaded only then. */

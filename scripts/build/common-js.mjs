@@ -72,6 +72,7 @@ export function asCommonJs(code, { isProgram = false, origins } = {}) {
     .map((node) => ({ start: node.start, end: node.end, text: statementText(node, code, mutable) }))
   const text = edited(code, edits, origins)
     .replace(/^#!.*/, '')
+    .replaceAll(/var __(dirname|filename) = import\.meta\.\1;/g, '')
     .replace(loadNow, (_, file, then) =>
       then === undefined ? `(require(${file}))` : `((${then})(require(${file})))`,
     )
@@ -79,6 +80,8 @@ export function asCommonJs(code, { isProgram = false, origins } = {}) {
     .replace(loadOutside, (_, raw) => lateRequire(raw))
   const [left] = /__loadNow.*/.exec(text) ?? []
   if (left !== undefined) throw new Error(`a deferred import has no chunk of its own: ${left}`)
+  const [meta] = /.*\bimport\.meta\b.*/.exec(text) ?? []
+  if (meta !== undefined) throw new Error(`CommonJS has no import.meta: ${meta.slice(0, 200)}`)
   return `"use strict"; ${isProgram ? `module.exports = (async () => { ${text}\n})();` : text}`
 }
 

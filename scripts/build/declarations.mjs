@@ -35,7 +35,7 @@ function reachable() {
   for (const { types } of Object.values(exports)) {
     if (types === undefined) continue
     const entry = path.relative('dist', types)
-    add(entry, '/// <reference types="node" />\n')
+    add(entry, '/// <reference types="node" />\n/// <reference lib="es2024.promise" />\n')
     found.set(entry.replace(/ts$/, 'cts'), forRequire)
   }
   return found

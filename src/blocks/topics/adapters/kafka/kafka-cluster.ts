@@ -1,4 +1,4 @@
-import type { metadataV4 } from '@platformatic/kafka'
+import type { metadataV4 } from '@platformatic/kafka/apis'
 import { AlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { Partition } from '../../../../core/contracts/log.ts'
 import type { Timer, World } from '../../../../core/contracts/world.ts'

@@ -1,5 +1,6 @@
 // Kafka's Fetch request for one partition, with our own decoding of the answer.
-import { createAPI, fetchV4, fetchV10, type Reader } from '@platformatic/kafka'
+import type { Reader } from '@platformatic/kafka'
+import { createAPI, fetchV4, fetchV10 } from '@platformatic/kafka/apis'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type { LogRecord, Partition, ReadReply, ReadRequest } from '../../../../core/contracts/log.ts'
 import { type Batch, decodeBatches } from './kafka-batch.ts'

@@ -1,4 +1,5 @@
-import { apiVersionsV1, Connection, protocolAPIsById, type SASLOptions } from '@platformatic/kafka'
+import { Connection, protocolAPIsById, type SASLOptions } from '@platformatic/kafka'
+import { apiVersionsV1 } from '@platformatic/kafka/apis'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
 import type { World } from '../../../../core/contracts/world.ts'

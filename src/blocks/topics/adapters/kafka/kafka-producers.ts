@@ -1,4 +1,5 @@
-import { createAPI, produceV3, produceV7, Writer } from '@platformatic/kafka'
+import { Writer } from '@platformatic/kafka'
+import { createAPI, produceV3, produceV7 } from '@platformatic/kafka/apis'
 import { AlthingError } from '../../../../core/contracts/errors.ts'
 import type { AppendRequest, Partition, ProducerStamp } from '../../../../core/contracts/log.ts'
 import type { LogCall } from '../server-log/log-calls.ts'

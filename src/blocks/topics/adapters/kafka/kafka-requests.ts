@@ -1,5 +1,5 @@
 // The Kafka requests that the adapter sends, each in the versions that it can use, the preferred one first.
-import * as kafka from '@platformatic/kafka'
+import * as kafka from '@platformatic/kafka/apis'
 
 export type KafkaRequest<Fields extends unknown[], Answer> = readonly kafka.API<Fields, Answer>[]
 
