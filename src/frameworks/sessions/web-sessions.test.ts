@@ -1,4 +1,5 @@
 import { createServer } from 'node:http'
+import { promisify } from 'node:util'
 import cookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
 import express from 'express'
@@ -162,4 +163,18 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
       expect(await ask(1, 'show')).toEqual({})
     },
   )
+})
+
+test('a request from before @fastify/session regenerated a session cannot overwrite it', async () => {
+  const store = forFastify({ althing })
+  const [get, set, replace] = [promisify(store.get), promisify(store.set), promisify(store.compareAndSet)]
+  const sessionOf = (generation: string, user: string) => ({ user, __fastifySessionMetadata: { generation } })
+  await set('first-id', sessionOf('first-id', 'guest'))
+  const { kvs } = await althing.raw.range({ key: '\0', end: null })
+  const stored = kvs.map(({ value }) => Buffer.from(value).toString()).join()
+  expect([stored.includes('guest'), stored.includes('first-id')]).toEqual([true, false])
+  await replace('first-id', 'first-id', sessionOf('second-id', 'ada'))
+  for (const id of ['first-id', 'unknown'])
+    await expect(replace(id, id, sessionOf(id, 'guest'))).rejects.toMatchObject({ code: 'ENOENT' })
+  expect(await get('first-id')).toEqual(sessionOf('second-id', 'ada'))
 })
