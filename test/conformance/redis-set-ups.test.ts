@@ -109,8 +109,11 @@ async function expectFailover(starting: Promise<RedisSetUp>): Promise<void> {
   if (primaries.length > 1)
     for (const node of primaries)
       for (const kind of ['c', 'live']) expect(await node.command('keys', `*:${kind}/*`)).not.toEqual([])
-  b.queues.open<number>('double').process(({ data }) => 2 * data)
-  const queue = a.queues.open<number>('double')
+  const accepting: typeof open = (at, options) =>
+    open(at as string, { ...options, accept: ['linearizable', 'lease-survives-failover', 'fencing'] })
+  const [producer, worker] = [await opened(url, accepting), await opened(url, accepting)]
+  worker.queues.open<number>('double').process(({ data }) => 2 * data)
+  const queue = producer.queues.open<number>('double')
   expect(await (await queue.add(1)).result()).toBe(2)
   await failOver?.()
   await Promise.all(keys.map((key) => ours.set(key, 2)))

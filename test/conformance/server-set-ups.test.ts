@@ -79,6 +79,7 @@ describe.skipIf((etcdUnavailable() ?? natsUnavailable()) !== undefined)('etcd an
         world,
         tls: used.client,
         timeout: waitTimeoutMs,
+        accept: ['durable'],
       })
       await althing.store.put('a', 1)
       await servers.kill(0)

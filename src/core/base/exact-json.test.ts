@@ -14,6 +14,7 @@ test('without a bigint, internal records are written and read as by older releas
   })
   await fc.assert(
     fc.property(any, (part) => {
+      fc.pre(!/Big(Int|Uint)64Array/.test(fc.stringify(part)))
       const value = [part, 1e18]
       const text = JSON.stringify(value)
       expect(exactJson(value)).toBe(text)

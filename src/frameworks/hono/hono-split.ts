@@ -18,7 +18,13 @@ export function splitContext(context: Context, isWithin: () => boolean, handled:
   let early = new Response(null, { headers: new Headers(context.res?.headers) })
   const isFinalized = { real: context.finalized, early: false }
   const side = () => (isWithin() ? 'real' : 'early')
+  const header: Context['header'] = (name, value, options) => {
+    if (isWithin()) realHeader(name, value, options)
+    else if (value === undefined) early.headers.delete(name)
+    else early.headers[options?.append === true ? 'append' : 'set'](name, value)
+  }
   Object.defineProperties(context, {
+    header: { value: header },
     finalized: {
       get: () => isFinalized[side()],
       set(value: boolean) {
@@ -34,11 +40,6 @@ export function splitContext(context: Context, isWithin: () => boolean, handled:
       },
     },
   })
-  context.header = (name, value, options) => {
-    if (isWithin()) realHeader(name, value, options)
-    else if (value === undefined) early.headers.delete(name)
-    else early.headers[options?.append === true ? 'append' : 'set'](name, value)
-  }
   lateResponses.set(context, () => (isWithin() ? undefined : handled.then(real)))
 }
 
