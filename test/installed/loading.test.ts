@@ -126,8 +126,9 @@ await open('memory:', { compatibility: 'old' }).catch((error) => console.log(err
 
 // Jest's default loader can do neither.
 test('no entry point requires an ES module, and no chunk calls import() for a package', async () => {
-  const folder = folderWith({ 'all.cjs': entryPoints.map((each) => `require('${each}')`).join('\n') })
-  addPackages(folder, ['@nestjs/core', '@nestjs/common'])
+  // NestJS 12 consists of ES modules itself.
+  const paths = entryPoints.filter((each) => each !== 'althing/nest')
+  const folder = folderWith({ 'all.cjs': paths.map((each) => `require('${each}')`).join('\n') })
   await run(folder, process.execPath, '--no-experimental-require-module', 'all.cjs')
   const chunks = join(inject('project'), 'node_modules/althing/dist/chunks')
   const code = codeOf(readdirSync(chunks).map((file) => join(chunks, file)))

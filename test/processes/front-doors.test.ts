@@ -37,7 +37,8 @@ async function atEtcd(
   auth?: { username: string; password: string },
 ): Promise<string> {
   const credentials = pems && { rootCertificate: pems.ca, certChain: pems.cert, privateKey: pems.key }
-  const client = new Etcd3({ hosts: etcd, credentials, auth })
+  // grpc-js gives the host to TLS as the server's name, and Node.js refuses an IP address there.
+  const client = new Etcd3({ hosts: etcd.replace('127.0.0.1', 'localhost'), credentials, auth })
   try {
     await client.put('app/1').value('1')
     return 'served'

@@ -38,6 +38,10 @@ export async function buildPreviousRelease(
   writeFileSync(join(folder, 'tsconfig.release.json'), JSON.stringify(fastBuild))
   const compiler = join(packageFolder, 'node_modules', 'typescript', 'bin', 'tsc')
   await run(process.execPath, [compiler, '-p', 'tsconfig.release.json'], { cwd: folder })
+  // Releases up to 0.7 call this package in a way that its version 5 refuses.
+  const scope = join(folder, 'dist/node_modules/@cfworker')
+  mkdirSync(scope, { recursive: true })
+  symlinkSync(join(packageFolder, 'node_modules/json-schema-4'), join(scope, 'json-schema'))
   return releaseIn(folder)
 }
 
