@@ -254,7 +254,8 @@ for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inT
 for (const [fileName, { text }] of sourceMaps) writeFileSync(inTree('dist', `${fileName}.map`), text)
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))
 
-// Scripts that run against a checkout load `althing/world` by this path.
-writeFileSync(inTree('dist/src/world/index.js'), "export * from '../blocks/exports/world/index.js'\n")
+// Scripts that run against a checkout load these by the paths that earlier releases have too.
+for (const name of ['world', 'engines'])
+  writeFileSync(inTree(`dist/src/${name}/index.js`), `export * from '../blocks/exports/${name}/index.js'\n`)
 await bundleCommand(output.find(({ name }) => name === 'src/cli/main').fileName)
 writeFileSync(inTree('dist/src/cli/main.js'), programText('./main.cjs'))

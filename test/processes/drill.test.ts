@@ -13,7 +13,6 @@ import { buildPreviousRelease } from './support/previous-release.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 import { SmallDisk } from './support/small-disk.ts'
 
-const upgradedRelease = '9de544b'
 const MiB = 2 ** 20
 
 afterEach(async () => {
@@ -174,7 +173,7 @@ test('all machines lost: the backup has every write acknowledged before it', asy
 })
 
 test('a rolling upgrade: applications of both releases go on, and lose nothing', async ({ skip }) => {
-  const release = await buildPreviousRelease(scratchFolder('release'), upgradedRelease)
+  const release = await buildPreviousRelease(scratchFolder('release'))
   if ('missing' in release) return skip(release.missing)
   const old = (await import(pathToFileURL(release.entry).href)) as { readonly open: typeof open }
   const cluster = await NodeCluster.startInsecure(3, { script: release.command })

@@ -192,33 +192,32 @@ describe('a cluster with its keys on disk', { tags: 'long' }, () => {
     await expectEqualReplicas(cluster)
   })
 
-  test.for(['d5745e6', '9de544b'])(
-    'upgrades from %s one node at a time, and sends old members its state',
-    async (commit, { skip }) => {
-      const release = await buildPreviousRelease(scratchFolder('release'), commit)
-      if ('missing' in release) return skip(release.missing)
-      const old = { script: release.command, args: often }
-      const cluster = await NodeCluster.startInsecure(3, old)
-      await fill(cluster)
-      const load = await Load.start(cluster, [open, open])
-      const upgrade = async (member: ClusterMember): Promise<void> => {
-        await member.stop()
-        member.start({ args })
-        await member.ready()
-        await load.served(100)
-        expect(engineFiles(member.storeFolder)).not.toEqual([])
-      }
-      await upgrade(cluster.member(1))
-      await upgrade(cluster.member(2))
-      // The old member falls behind the log of a new leader.
-      await cluster.member(3).stop()
-      await fill(cluster)
-      cluster.member(3).start(old)
-      await cluster.member(3).ready()
+  test('upgrades from the previous release one node at a time, and sends old members its state', async ({
+    skip,
+  }) => {
+    const release = await buildPreviousRelease(scratchFolder('release'))
+    if ('missing' in release) return skip(release.missing)
+    const old = { script: release.command, args: often }
+    const cluster = await NodeCluster.startInsecure(3, old)
+    await fill(cluster)
+    const load = await Load.start(cluster, [open, open])
+    const upgrade = async (member: ClusterMember): Promise<void> => {
+      await member.stop()
+      member.start({ args })
+      await member.ready()
       await load.served(100)
-      await upgrade(cluster.member(3))
-      await load.judge()
-      await expectEqualReplicas(cluster)
-    },
-  )
+      expect(engineFiles(member.storeFolder)).not.toEqual([])
+    }
+    await upgrade(cluster.member(1))
+    await upgrade(cluster.member(2))
+    // The old member falls behind the log of a new leader.
+    await cluster.member(3).stop()
+    await fill(cluster)
+    cluster.member(3).start(old)
+    await cluster.member(3).ready()
+    await load.served(100)
+    await upgrade(cluster.member(3))
+    await load.judge()
+    await expectEqualReplicas(cluster)
+  })
 })

@@ -129,7 +129,7 @@ test('the command and HTTP start a run, for those who may write workflows', asyn
     id: '8',
     isNew: true,
   })
-  expect(await post(own.token, { id: '8' })).toEqual({ id: '8', isNew: false })
+  expect(await post(own.token, { id: '8' })).toEqual({ id: '8', isNew: false, existing: expect.any(String) })
   expect(await order.result('8')).toEqual({ sku: 1 })
 })
 
@@ -192,7 +192,11 @@ test('an operator previews a resume with the command, and makes it over HTTP', a
 
 test.each([
   ['leaves the process running', '', [0, 'declined 0\n', false]],
-  ['hides no other unhandled rejection', "Promise.reject(new Error('unrelated'))", [1, '', true]],
+  [
+    'hides no other unhandled rejection',
+    "setImmediate(() => Promise.reject(new Error('unrelated')))",
+    [1, '', true],
+  ],
 ])('a step that fails before its helper is awaited %s', (_, extra, expected) => {
   const program = `
     import { open } from 'althing'

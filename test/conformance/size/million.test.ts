@@ -76,7 +76,10 @@ async function copyOriginals(admin: pg.Client, from: number, to: number): Promis
   const copies = `generate_series(${from + 1}, ${to}) n`
   await admin.query(`set search_path = althing, public;
     insert into keys select key || convert_to(n::text, 'UTF8'), value, create_revision, mod_revision, version, lease
-    from keys, ${copies} where key in ('/actors/users/profile/ada', '/althing/transactions/open/approval/w');
+    from keys, ${copies} where key = '/actors/users/profile/ada';
+    insert into runs (name, id, run, state, started_ms, last_signal, input, head, pending, bytes, stamp)
+    select name, id || n, gen_random_uuid(), state, started_ms, last_signal, input, head, pending, bytes, stamp
+    from runs, ${copies} where name = 'approval' and id = 'w';
     insert into jobs select line, rank, q.tick + n, q.tick + n, version, at_ms, delivery, unique_until_ms, attempts, priority,
       state, when_due, is_starting, o.name || n, lane, worker, note, body
     from originals o join job_queues q on q.number = o.line / 16, ${copies} where not has_ended(state);

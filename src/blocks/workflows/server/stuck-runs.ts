@@ -10,7 +10,7 @@ import { recordIn } from '../../../core/block/key-operations.ts'
 
 /** How many parked runs of each name are examined. */
 const maxParked = 10
-const maxNewest = 100
+const maxNewest = 50
 
 /** Finds, for `doctor`, runs that have no worker of their version, or that wait behind a parked one. It reads a few of each name. */
 export class StuckRuns {
