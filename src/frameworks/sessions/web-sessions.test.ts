@@ -167,7 +167,9 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
 
 test('a request from before @fastify/session regenerated a session cannot overwrite it', async () => {
   const store = forFastify({ althing })
-  const [get, set, replace] = [promisify(store.get), promisify(store.set), promisify(store.compareAndSet)]
+  const get = promisify(store.get)
+  const set = promisify<string, object, void>(store.set)
+  const replace = promisify<string, string, object, void>(store.compareAndSet)
   const sessionOf = (generation: string, user: string) => ({ user, __fastifySessionMetadata: { generation } })
   await set('first-id', sessionOf('first-id', 'guest'))
   const { kvs } = await althing.raw.range({ key: '\0', end: null })
