@@ -22,6 +22,9 @@ const started =
 const staysOutside =
   /^(node:|@ai-sdk\/|@aws-sdk\/|@grpc\/|@langchain\/|@nats-io\/|@nestjs\/|@openai\/|ai$|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
 
+/** Native addons that packages try to `require`. The bundler lists them among a chunk's imports. */
+const requiredIfPresent = /^(msgpackr-extract|bufferutil|utf-8-validate)$/
+
 const local = 'src/engines/local/local-store.ts'
 const get = 'src/programs/command/store/get-command.ts'
 const cluster = 'src/engines/cluster/cluster-store.ts'
@@ -228,7 +231,9 @@ for (const chunk of output.filter((each) => each.isEntry)) {
   const named = exports.filter((each) => each !== 'default')
   const unnamed = exports.includes('default') ? 'export default chunk.default\n' : ''
   // Node.js cannot `require` an ES module that an `import` is still loading, so the entry waits for its peers first.
-  const peers = peersOf(chunk).map((id) => `import '${id}'\n`)
+  const peers = peersOf(chunk)
+    .filter((id) => !requiredIfPresent.test(id))
+    .map((id) => `import '${id}'\n`)
   const text = isProgram(chunk)
     ? programText(target)
     : `${peers.join('')}import chunk from '${target}'\nexport const { ${named.join(', ')} } = chunk\n${unnamed}`

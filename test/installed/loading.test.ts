@@ -124,6 +124,14 @@ await open('memory:', { compatibility: 'old' }).catch((error) => console.log(err
   expect(stack).not.toContain('chunks')
 })
 
+test('no entry point imports the optional native decoder', () => {
+  const folder = join(inject('project'), 'node_modules/althing/dist/src')
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((file) =>
+    file.endsWith('.js'),
+  )
+  expect(codeOf(files.map((file) => join(folder, file)))).not.toContain("import 'msgpackr-extract'")
+})
+
 // Jest's default loader can do neither.
 test('no entry point requires an ES module, and no chunk calls import() for a package', async () => {
   // NestJS 12 consists of ES modules itself.
