@@ -1,6 +1,6 @@
 // A block of code with its colours, its copy button, and a mark on each name whose type is known.
 import type { Token } from 'markdown-it'
-import type { Hover } from './example-types.ts'
+import type { Hover } from '../scripts/docs/example-types.ts'
 import { highlight } from './highlight.ts'
 import { markdown } from './markdown.ts'
 import type { Texts } from './texts.ts'

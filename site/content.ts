@@ -1,7 +1,7 @@
 // What a page shows between top bar and sidebar, for each kind of file.
 import path from 'node:path'
 import { html, raw } from 'hono/html'
-import { home } from './addresses.ts'
+import { home } from '../scripts/docs/addresses.ts'
 import { article } from './article.ts'
 import { landing } from './landing.ts'
 import type { Content } from './layout.ts'

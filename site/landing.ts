@@ -1,6 +1,6 @@
 // The landing page. Its example is the README's, and its problems and pages come from the guide and the index.
 import { html, raw } from 'hono/html'
-import { gettingStarted, guide, introduction } from './addresses.ts'
+import { gettingStarted, guide, introduction } from '../scripts/docs/addresses.ts'
 import { code } from './article.ts'
 import { isExample } from './code-block.ts'
 import type { Content, Html } from './layout.ts'

@@ -1,6 +1,6 @@
 // The frame of every page: head, top bar, sidebar, outline and search dialog.
 import { html, raw } from 'hono/html'
-import { apiFolder, guide, home, introduction } from './addresses.ts'
+import { apiFolder, guide, home, introduction } from '../scripts/docs/addresses.ts'
 import type { Heading } from './markdown.ts'
 import type { Place } from './place.ts'
 import { texts } from './texts.ts'

@@ -1,9 +1,9 @@
 // The pages of the site, and where their links lead. A file gets a page as soon as a link names it.
 import path from 'node:path'
 import { unescape } from 'node:querystring'
-import { home, introduction, type Language, originalOf, translationOf } from './addresses.ts'
+import { home, introduction, type Language, originalOf, translationOf } from '../scripts/docs/addresses.ts'
 import { type Document, parse } from './markdown.ts'
-import type { Repository } from './repository.ts'
+import type { Repository } from '../scripts/docs/repository.ts'
 
 export interface Target {
   readonly file: string

@@ -1,9 +1,9 @@
 // llms.txt, the manual's index for coding assistants. It has the starter's rules, and the first sentence of each page that the package ships.
 import { isPacked, withoutOmittedLinks } from '../scripts/docs/omitted-links.mjs'
-import { contents, introduction } from './addresses.ts'
+import { contents, introduction } from '../scripts/docs/addresses.ts'
 import { Library } from './library.ts'
 import { navigationOf } from './navigation.ts'
-import type { Repository } from './repository.ts'
+import type { Repository } from '../scripts/docs/repository.ts'
 
 export const llmsFile = 'llms.txt'
 const rulesFile = 'apps/starter/AGENTS.md'

@@ -1,5 +1,5 @@
 // The sidebar follows from docs/README.md: a group for each heading, with the pages that its list names.
-import { contents, introduction, type Language } from './addresses.ts'
+import { contents, introduction, type Language } from '../scripts/docs/addresses.ts'
 import type { Library } from './library.ts'
 import { type Document, sectionsOf } from './markdown.ts'
 import { texts } from './texts.ts'

@@ -1,6 +1,6 @@
 // What the search looks through: the text below each heading.
 import type { Token } from 'markdown-it'
-import { addressOf, apiFolder } from './addresses.ts'
+import { addressOf, apiFolder } from '../scripts/docs/addresses.ts'
 import type { Passage } from './passage-index.ts'
 import { textOf } from './markdown.ts'
 import type { Edition } from './place.ts'

@@ -1,6 +1,6 @@
 // One page of the site in one language, with all that is needed to write it.
-import { addressOf, type Language, linkBetween } from './addresses.ts'
-import type { TypedExample } from './example-types.ts'
+import { addressOf, type Language, linkBetween } from '../scripts/docs/addresses.ts'
+import type { TypedExample } from '../scripts/docs/example-types.ts'
 import type { Library } from './library.ts'
 import type { Group } from './navigation.ts'
 import { type Texts, texts } from './texts.ts'

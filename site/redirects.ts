@@ -1,7 +1,7 @@
 // Keeps the addresses of moved pages working, on any static server.
 import { html } from 'hono/html'
-import { addressOf, languages, linkBetween } from './addresses.ts'
-import type { Repository } from './repository.ts'
+import { addressOf, languages, linkBetween } from '../scripts/docs/addresses.ts'
+import type { Repository } from '../scripts/docs/repository.ts'
 
 export function redirectsOf(repository: Repository): { address: string; page: string }[] {
   const moved = JSON.parse(repository.read('site/moved-pages.json')) as Readonly<Record<string, string>>

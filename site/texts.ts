@@ -1,5 +1,5 @@
 // The words of the interface.
-import type { Language } from './addresses.ts'
+import type { Language } from '../scripts/docs/addresses.ts'
 
 const english = {
   name: 'English',

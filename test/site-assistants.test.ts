@@ -4,7 +4,7 @@ import path from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { isNpmsClone, unlinkOmitted, withoutOmittedLinks } from '../scripts/docs/omitted-links.mjs'
 import { filesForAssistants, llmsFile } from '../site/llms-text.ts'
-import { Repository } from '../site/repository.ts'
+import { Repository } from '../scripts/docs/repository.ts'
 import { root } from './architecture/source-tree.ts'
 
 function targetsOf(page: string, text: string): string[] {

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { expect, test } from 'vitest'
 import { llmsFile, llmsText } from '../site/llms-text.ts'
-import { referencePages, regenerated } from '../site/reference/references.ts'
-import { Repository } from '../site/repository.ts'
+import { referencePages, regenerated } from '../scripts/docs/reference/references.ts'
+import { Repository } from '../scripts/docs/repository.ts'
 import { root } from './architecture/source-tree.ts'
 
 const repository = new Repository(root)

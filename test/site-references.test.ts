@@ -5,13 +5,13 @@ import {
   commandsBelow,
   nameOf,
   portReference,
-} from '../site/reference/commands.ts'
-import { environmentReference } from '../site/reference/environment.ts'
-import { errorReference, errorsFile } from '../site/reference/errors.ts'
-import { meteredKeys, metricNotes } from '../site/reference/metric-notes.ts'
-import { allMetrics, metricReference } from '../site/reference/metrics.ts'
-import { writtenPartOf } from '../site/reference/references.ts'
-import { Repository } from '../site/repository.ts'
+} from '../scripts/docs/reference/commands.ts'
+import { environmentReference } from '../scripts/docs/reference/environment.ts'
+import { errorReference, errorsFile } from '../scripts/docs/reference/errors.ts'
+import { meteredKeys, metricNotes } from '../scripts/docs/reference/metric-notes.ts'
+import { allMetrics, metricReference } from '../scripts/docs/reference/metrics.ts'
+import { writtenPartOf } from '../scripts/docs/reference/references.ts'
+import { Repository } from '../scripts/docs/repository.ts'
 import { createProgram } from '../src/programs/command/program.ts'
 import { readText, root } from './architecture/source-tree.ts'
 

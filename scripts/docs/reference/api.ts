@@ -1,7 +1,7 @@
 // The API reference: a page for each import path. A name is described once, and linked from everywhere else.
 import path from 'node:path'
 import type ts from 'typescript-5'
-import { entryPoints } from '../../scripts/entry-points.mjs'
+import { entryPoints } from '../../entry-points.mjs'
 import { apiFolder } from '../addresses.ts'
 import { ApiEntry, resolved } from './api-entry.ts'
 import { paragraphs } from './markup.ts'

@@ -1,5 +1,5 @@
 // The pages of docs/reference that end in a generated part. `npm run fix` writes them.
-import { createProgram } from '../../src/programs/command/program.ts'
+import { createProgram } from '../../../src/programs/command/program.ts'
 import { typeExamples } from '../example-types.ts'
 import type { Repository } from '../repository.ts'
 import { commandReference, portReference } from './commands.ts'

@@ -1,12 +1,16 @@
 // The metrics reference, from a scrape of the registries of a node and a gateway.
 import { Registry } from 'prom-client'
-import { gatewayMetrics, serviceMetrics } from '../../src/blocks/gateway/server/gateway-metrics.ts'
-import { CountStore } from '../../src/blocks/telemetry/server/counts/count-store.ts'
-import { memberMetrics, processMetrics, upkeepMetrics } from '../../src/programs/metrics/cluster-metrics.ts'
-import { NodeMetrics } from '../../src/programs/metrics/node-metrics.ts'
+import { gatewayMetrics, serviceMetrics } from '../../../src/blocks/gateway/server/gateway-metrics.ts'
+import { CountStore } from '../../../src/blocks/telemetry/server/counts/count-store.ts'
+import {
+  memberMetrics,
+  processMetrics,
+  upkeepMetrics,
+} from '../../../src/programs/metrics/cluster-metrics.ts'
+import { NodeMetrics } from '../../../src/programs/metrics/node-metrics.ts'
 import { inlineCode, paragraphs } from './markup.ts'
 import { meteredKeys, metricNotes, metricSections } from './metric-notes.ts'
-import { loadBlockMetrics } from '../../src/programs/load-plugins.ts'
+import { loadBlockMetrics } from '../../../src/programs/load-plugins.ts'
 
 export interface DescribedMetric {
   /** Without `althing_`. */

@@ -1,7 +1,7 @@
 // Asks TypeScript about the examples. They share one program with the sources of the package, which is read only once.
 import path from 'node:path'
 import ts from 'typescript-5'
-import { entryPoints } from '../scripts/entry-points.mjs'
+import { entryPoints } from '../entry-points.mjs'
 import { hoversOfExcerpt, lineOfExcerpt } from './excerpt.ts'
 import type { Repository } from './repository.ts'
 

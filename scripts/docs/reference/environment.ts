@@ -92,7 +92,7 @@ export function environmentReference(code: string): string {
     ...used.filter((name) => !described.includes(name)).map((name) => `describe ${name}`),
     ...described.filter((name) => !used.includes(name)).map((name) => `remove ${name}`),
   ]
-  if (problems.length > 0) throw new Error(`site/reference/environment.ts: ${problems.join(', ')}`)
+  if (problems.length > 0) throw new Error(`scripts/docs/reference/environment.ts: ${problems.join(', ')}`)
   return paragraphs(
     Object.entries(sections).flatMap(([title, rows]) => [
       `## ${title}`,

@@ -1,5 +1,5 @@
 // The error reference, from the comments of `errorCodes`.
-import { errorCodes } from '../../src/core/contracts/errors.ts'
+import { errorCodes } from '../../../src/core/contracts/errors.ts'
 import { paragraphs } from './markup.ts'
 
 export const errorsFile = 'src/core/contracts/errors.ts'
