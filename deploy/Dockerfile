@@ -8,7 +8,7 @@ FROM ${BASE} AS install
 ARG VERSION=0.8.0
 COPY althing-${VERSION}.tgz /tmp/althing.tgz
 RUN npm install --prefix /opt/althing --omit=dev --ignore-scripts --no-audit --no-fund /tmp/althing.tgz
-# A node needs no types and no pages.
+# A node needs neither the type declarations nor the manual.
 RUN cd /opt/althing/node_modules \
   && rm -rf @types undici-types althing/docs althing/deploy \
   && find . -name '*.d.ts' -delete

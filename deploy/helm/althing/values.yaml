@@ -26,7 +26,7 @@ http:
   # No TLS. Until access control is on, every pod may then do everything.
   insecure: false
 
-# The etcd and ZooKeeper APIs. The older name `doors` works too.
+# The etcd and ZooKeeper APIs.
 endpoints:
   etcd: false
   zookeeper: false
