@@ -45,7 +45,7 @@ test('the pages of a package from a git address link only to its own files', () 
     'apps/starter',
   ]
   const filter = (file: string) =>
-    !/docs.(decisions|internals|zh-CN|reference.options)|\.test\.ts$/.test(file)
+    !/docs.(design|internals|zh-CN|reference.options)|\.test\.ts$/.test(file)
   for (const file of shipped)
     cpSync(path.join(root, file), path.join(folder, file), { recursive: true, filter })
   const dead = () =>

@@ -1,5 +1,5 @@
 // Keeps stored schedules in line with the running code, for cron and for repeating jobs. Each process declares the
-// schedules in its code, on a lease (docs/decisions/0194-schedules-follow-the-running-code.md).
+// schedules in its code, on a lease (docs/design/queues-and-cron.md#schedules-follow-the-running-code).
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'

@@ -1,6 +1,6 @@
 // Finds the job that crashes its process. A crash takes many jobs with it, and only one is to blame. So a job that
 // was active in two crashes is a suspect, and runs alone. Only a crash that it had to itself makes it a dead letter
-// (docs/decisions/0193-stuck-work-is-named.md).
+// (docs/design/queues-and-cron.md#work-that-crashes-its-process).
 import { crashReason, suspectCrashes } from '../../core/block/interrupted-work.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { commandLine, logStuck, stuckAfterMs } from '../../core/block/stuck-work.ts'

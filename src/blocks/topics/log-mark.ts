@@ -1,5 +1,5 @@
 // A log that is separate from the store carries a mark, which names the copy of the store that owns it. This keeps a
-// cloned store away from the original's log. See `docs/decisions/0162-a-log-carries-its-owners-mark.md`.
+// cloned store away from the original's log. See `docs/design/restores.md#a-separate-log-carries-a-mark-of-its-owner`.
 import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { diverged } from '../../core/block/pairing.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'

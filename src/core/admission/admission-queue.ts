@@ -1,6 +1,6 @@
 // The queue in which requests wait when a server is busy. Under overload it sheds new requests, so that the others
-// still finish in time (docs/decisions/0052-admission-bounds-waiting-time.md). Call `tryEnter`, and `wait` if that
-// returns false.
+// still finish in time (docs/design/leases-and-outages.md#admission-bounds-waiting-time). Call `tryEnter`, and `wait`
+// if that returns false.
 //
 // There are three classes of requests. Heartbeats, lease renewals and health checks bypass the queue. Requests that
 // finish work go first and are never shed. New work is served round robin by caller.

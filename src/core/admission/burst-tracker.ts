@@ -1,5 +1,5 @@
 // A default timeout is there to detect a server that does not answer. In a burst, it therefore counts from the last
-// answer to an earlier call (docs/decisions/0111-a-burst-waits-its-turn.md).
+// answer to an earlier call (docs/design/leases-and-outages.md#a-burst-waits-its-turn).
 import type { CallOptions } from '../contracts/store.ts'
 import type { Timer, World } from '../contracts/world.ts'
 

@@ -1,5 +1,5 @@
 // Calls that failed together retry together, and can keep their process too busy to reconnect
-// (docs/decisions/0206-retries-go-at-the-stores-pace.md).
+// (docs/design/leases-and-outages.md#retries-follow-the-stores-pace).
 import { listenForAbort } from '../base/listen-for-abort.ts'
 import { TokenBucket } from '../base/token-bucket.ts'
 import type { Timer, World } from '../contracts/world.ts'

@@ -1,5 +1,5 @@
 // A handler that waits for a rate limit lends its worker's slot to other work meanwhile
-// (docs/decisions/0207-a-budget-has-a-wait-queue.md).
+// (docs/design/caches-and-limits.md#token-budgets).
 import { listenForAbort } from '../base/listen-for-abort.ts'
 import type { WaitingWork } from '../block/wake-work.ts'
 import type { AttemptMeter } from '../serverless/attempt-meter.ts'

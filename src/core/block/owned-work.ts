@@ -1,5 +1,5 @@
 // A workflow or job may have an owner: an actor or an `onEnd` hook. These types describe how the work names its
-// owner, and how the owner learns of its end (docs/decisions/0147-endings-are-jobs.md).
+// owner, and how the owner learns of its end (docs/design/queues-and-cron.md#completion-hooks-are-jobs).
 import type { CallOptions, Store, TxnRequest } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { checkedName, randomId } from './names.ts'

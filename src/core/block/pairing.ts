@@ -1,5 +1,5 @@
 // Notices that a store and a part of its data elsewhere, such as a home or a bucket, no longer share one history.
-// See `docs/decisions/0120-pointers-name-their-history.md`, and 0137 for claims.
+// See `docs/design/restores.md#pointers-name-their-history`.
 import type { Rewrite } from '../contracts/block-data.ts'
 import { type AlthingError, ifError, refusal } from '../contracts/errors.ts'
 import type { KeyValue, Store } from '../contracts/store.ts'

@@ -1,5 +1,5 @@
 // A store's format level says which stored forms it may contain. It belongs to the store, and not to a process
-// (docs/decisions/0182-a-store-has-a-format-level.md).
+// (docs/design/postgres.md#a-store-has-a-format-level).
 import { objectFromBytes } from '../base/json-bytes.ts'
 import type { KeyValue } from './store.ts'
 

@@ -1,5 +1,5 @@
 // With the `serverless` option, workers run only during a call of `althing.work()`. The time in which at least one such
-// call is open is a shift (docs/decisions/0220-work-is-a-call-with-a-deadline.md).
+// call is open is a shift (docs/design/queues-and-cron.md#serverless-hosts).
 import type { AttemptMeter, Overruns } from '../serverless/attempt-meter.ts'
 import { refusal } from './errors.ts'
 

@@ -1,5 +1,5 @@
 // One client's view of its store's health, which every block consults. The engine reports each call and answer. When
-// answers stop, a single probe checks the server (docs/decisions/0191-one-view-of-the-stores-health.md).
+// answers stop, a single probe checks the server (docs/design/leases-and-outages.md#one-view-of-the-stores-health).
 import { detached } from '../base/async-context.ts'
 import { SlotTable } from '../base/slot-table.ts'
 import { muteOutage } from './background-failure.ts'

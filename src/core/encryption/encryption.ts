@@ -1,4 +1,5 @@
-// Seals users' values on their way to storage, and opens them on the way back (docs/decisions/0229-values-are-encrypted-where-they-are-stored.md).
+// Seals users' values on their way to storage, and opens them on the way back
+// (docs/design/security.md#values-are-encrypted-where-they-are-stored).
 // A block finds it as `store.encryption`, and calls it where it hands a value to an engine.
 //
 // A `place` says where a value belongs, such as `key a/b` or `run order/17`. It is the same on every engine, so that

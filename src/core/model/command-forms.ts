@@ -41,7 +41,7 @@ export const unstampedForms = {
   expireLeases: { codes: [1, 4], fields: { leases: 'uints' }, reply: { revision: 'uint', expired: 'uints' } },
   /**
    * Sets the quota; 0 selects the leader's default. The leader enforces it, so it does not affect the model's
-   * replies (`docs/decisions/0014-size-follows-from-the-state.md`).
+   * replies (`docs/design/store.md#the-quota-follows-from-the-state`).
    */
   setQuota: { codes: [7, 8], format: 2, fields: { bytes: 'uint' }, reply: { quotaBytes: 'uint' } },
   /** Replies with the `StateHash` at this log position, which must match on all replicas. It changes nothing. */

@@ -1,5 +1,5 @@
 // Classifies a failure of user code as final, temporary or in need of an operator. Every block uses this one rule
-// (docs/reference/retries.md, docs/decisions/0184-one-rule-for-failures.md).
+// (docs/reference/retries.md, docs/design/values-and-failures.md#one-rule-for-failures).
 import { isAlthingError } from '../contracts/errors.ts'
 import { isMissingKey } from '../encryption/key-check.ts'
 import { classNameOf, type ReportedFailure, reportedFailureOf } from './error-body.ts'

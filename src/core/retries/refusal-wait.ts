@@ -1,5 +1,5 @@
 // Work that a resilience policy refuses has not failed, so it waits without using an attempt
-// (docs/decisions/0149-refused-work-waits.md).
+// (docs/design/values-and-failures.md#refused-work-waits).
 import type { WaitingWork } from '../block/wake-work.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { retryAfterMsOf } from '../contracts/retry-after.ts'

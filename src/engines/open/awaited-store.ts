@@ -1,5 +1,5 @@
 // Implements `awaitStore: false`: a process starts although its store is down
-// (docs/decisions/0191-one-view-of-the-stores-health.md).
+// (docs/design/leases-and-outages.md#one-view-of-the-stores-health).
 import { checkTimeout } from '../../cluster/store/deadline.ts'
 import { decorated } from '../../core/base/decorated.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'

@@ -37,7 +37,7 @@ interface Abandoned {
 /**
  * Keeps the connection of an abandoned statement out of the pool until the statement has ended. PostgreSQL does not
  * notice that a client has hung up, so each retry would add a backend. See
- * `docs/decisions/0106-abandoned-statements.md`.
+ * `docs/design/postgres.md#an-abandoned-statement-keeps-its-connection`.
  */
 export class AbandonedStatements {
   readonly #world: World

@@ -1,4 +1,4 @@
-// Turns migrations into SQL. See `docs/decisions/0159-whole-sql-functions.md`.
+// Turns migrations into SQL. See `docs/design/postgres.md#schema-migrations`.
 import type { Place } from './place.ts'
 import { hasFunction } from './sql/catalog.ts'
 

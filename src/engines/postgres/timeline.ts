@@ -22,7 +22,8 @@ export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
 /**
  * Detects PostgreSQL failovers and restores, by letting statements run only on a primary whose WAL timeline the store
  * has recorded. The check is added to the first statement of each connection. Behind a pooler it is added to all,
- * because a pooler can switch servers under an open connection. See `docs/decisions/0056-postgres-timelines.md`.
+ * because a pooler can switch servers under an open connection. See
+ * `docs/design/restores.md#postgresql-checks-its-timeline`.
  */
 export class Timeline {
   /** The start times of the latest servers. */

@@ -1,5 +1,5 @@
 // Turns a message into a turn. A turn's id derives from its request, so a resent request joins its turn
-// (docs/decisions/0205-a-request-names-its-turn.md).
+// (docs/design/agents.md#a-chat-is-a-list-of-turns).
 import type { UIMessage } from 'ai'
 import { runOfCurrentStep } from '../../blocks/workflows/engine/function-pass.ts'
 import { randomId } from '../../core/block/names.ts'

@@ -1,5 +1,5 @@
 // Makes calls of the AI SDK durable. The SDK's own loop runs as workflow code, and everything that it waits for is a
-// step (docs/decisions/0187-the-ai-sdk-runs-its-own-loop.md).
+// step (docs/design/agents.md#the-ai-sdk-runs-its-own-loop).
 import { AISDKError, type ToolSet } from 'ai'
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'

@@ -1,4 +1,4 @@
-// The ordered list of a chat's turns, as pure functions (docs/decisions/0205-a-request-names-its-turn.md).
+// The ordered list of a chat's turns, as pure functions (docs/design/agents.md#a-chat-is-a-list-of-turns).
 //
 //     [ ended … ] [ running ] [ waiting … ]
 //

@@ -1,4 +1,4 @@
-// Decides when the checkpoints of a durable graph are stored (docs/decisions/0219-a-graph-is-one-step.md). The graph
+// Decides when the checkpoints of a durable graph are stored (docs/design/agents.md#a-graph-is-one-step). The graph
 // is one workflow step. After a crash, the next attempt resumes it without input, which LangGraph treats as a
 // person's consent to an interrupt. So a checkpoint is held until the graph moves past it, and interrupts and errors
 // are stored only together with the run's output. A subgraph's namespace is `PARENT|NODE:TASK`; the root's is empty.

@@ -1,4 +1,4 @@
-// The stored records of one LangGraph thread (docs/decisions/0218-a-thread-stores-each-message-once.md). Its "head"
+// The stored records of one LangGraph thread (docs/design/agents.md#a-thread-stores-each-message-once). Its "head"
 // is one key that every commit replaces by compare-and-swap. That numbers new items, fences old workers and detects a
 // deletion. Values refer to shared items, such as messages, in the "heaps" of `item-heaps.ts`.
 //

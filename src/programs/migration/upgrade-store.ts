@@ -1,4 +1,4 @@
-// Raises a store's format level. See `docs/decisions/0182-a-store-has-a-format-level.md`.
+// Raises a store's format level. See `docs/design/postgres.md#a-store-has-a-format-level`.
 import { declared } from '../../blocks/declared.ts'
 import { shownVersion } from '../../core/base/version.ts'
 import { readKeys } from '../../core/block/key-operations.ts'

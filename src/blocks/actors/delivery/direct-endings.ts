@@ -1,5 +1,5 @@
 // Orders "direct endings": the tells that a workflow's last commit writes to the actor that started it. See
-// docs/decisions/0216-an-ending-goes-straight-to-its-actor.md.
+// docs/design/actors.md#an-ending-goes-straight-to-its-actor.
 import type { Notice } from '../../../core/block/owned-work.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { orderOf, sortable } from '../actor-keys.ts'

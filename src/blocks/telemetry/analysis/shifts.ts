@@ -1,6 +1,6 @@
 // Statistical tests for whether one cause became slower, more frequent or less reliable between two time windows.
 // Each derives a threshold, the bar, from the earlier window, and asks whether clearly more requests exceed it now.
-// See docs/decisions/0166-changes-are-tested-by-cause.md.
+// See docs/design/console-and-tracing.md#changes-are-tested-by-cause.
 import { sum } from '../../../core/base/sum.ts'
 import type { Observation } from './observations.ts'
 import { chanceOf, median, quantile } from './statistics.ts'

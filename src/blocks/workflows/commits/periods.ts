@@ -1,4 +1,4 @@
-// An id names a thing, and a run is one period of its life (docs/decisions/0211-an-id-outlives-its-runs.md).
+// An id names a thing, and a run is one period of its life (docs/design/workflow-repair.md#how-long-runs-are-kept).
 // An earlier run is stored like the reply to an update: every store keeps, expires, erases and migrates those.
 //
 //   period-DIGEST-RUN-0: "COUNT TEXT"   period-DIGEST-RUN-1: "TEXT"   ...      together, its record as JSON

@@ -1,5 +1,5 @@
 // Either a run takes an update, or its caller withdraws it. Each first writes a receipt that excludes the other's
-// (docs/decisions/0223-a-failed-update-has-no-effect.md).
+// (docs/design/workflow-engine.md#a-failed-update-has-no-effect).
 import { digestOf } from '../../../core/block/digest.ts'
 import type { InboxEntry, RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
 

@@ -1,6 +1,6 @@
 // A pass is one call of a workflow's function, as the bindings for agent frameworks see it. Those use it to stream
 // output, and to avoid repeating callbacks in a replay. The pass also knows whether a call comes from the function or
-// from the code of a step (docs/decisions/0204-a-call-knows-its-step.md).
+// from the code of a step (docs/design/workflow-engine.md#ordinary-javascript-works).
 import { Ambient } from '../../../core/base/ambient.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { World } from '../../../core/contracts/world.ts'

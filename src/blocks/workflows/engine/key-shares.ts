@@ -1,5 +1,6 @@
 // Shares a worker fairly between the keys of runs that have begun. A busy worker postpones the tasks of its busiest
-// keys: it puts their jobs back in the queue at a lower priority (docs/decisions/0168-repairs-keep-what-was-done.md).
+// keys: it puts their jobs back in the queue at a lower priority
+// (docs/design/workflow-engine.md#runs-with-a-key-take-turns).
 import { maxPriority } from '../../../core/messages/message.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'

@@ -1,6 +1,6 @@
 // A wait that has lost a `Promise.race` may still have a `then` callback. That may set a flag, or only shape a value
 // that nobody reads. Dry replays with and without the signal tell which
-// (docs/decisions/0177-losers-of-promise-race.md).
+// (docs/design/workflow-engine.md#a-loser-of-a-race-takes-no-signal).
 import type { RunRecord, StepRecord } from '../model/run-record.ts'
 
 /** Replays a history without starting anything. Equal results mean that the function has taken the same course. */

@@ -1,4 +1,4 @@
-// Ends and reopens a run's live output stream together with the run (docs/decisions/0148-output-follows-its-run.md).
+// Ends and reopens a run's live output stream together with the run (docs/design/agents.md#output-follows-its-run).
 import {
   followRun,
   type FollowsRun,

@@ -1,4 +1,4 @@
-// Keeps a run's live stream in step with the run during one task (docs/decisions/0148-output-follows-its-run.md).
+// Keeps a run's live stream in step with the run during one task (docs/design/agents.md#output-follows-its-run).
 import { detached } from '../../../core/base/async-context.ts'
 import { insist } from '../../../core/block/insist.ts'
 import {

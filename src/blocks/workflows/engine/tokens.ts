@@ -1,6 +1,6 @@
 // Implements `workflow.createToken` and `resolveToken`. A token's answer is a signal with an idempotency key. The
 // receipt for that key decides between answers, and against the timeout
-// (docs/decisions/0188-tokens-turns-and-schemas.md).
+// (docs/design/workflow-engine.md#tokens-are-signals).
 import { digestOf } from '../../../core/block/digest.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { ifError } from '../../../core/contracts/errors.ts'

@@ -1,6 +1,6 @@
 // With `perKey`, a run must hold a turn of its key to make progress, and a queue of turns gives those out. With
 // `perKey.exclude`, a run gives up its turn in the commit that ends a task, and queues again before it continues
-// (docs/decisions/0188-tokens-turns-and-schemas.md).
+// (docs/design/workflow-engine.md#runs-with-a-key-take-turns).
 import { maxPriority } from '../../../core/messages/message.ts'
 import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import { type RunJob, signalOfJob, turnQueueOf } from '../storage/run-jobs.ts'

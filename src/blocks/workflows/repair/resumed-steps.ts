@@ -1,4 +1,5 @@
-// Decides which steps of an ended run a resume repeats (docs/decisions/0143-resume-repeats-what-failed.md). No I/O.
+// Decides which steps of an ended run a resume repeats (docs/design/workflow-repair.md#resume-repeats-what-failed).
+// No I/O.
 import { noAttempts } from '../model/lifecycle.ts'
 import {
   compensateLosers,

@@ -1,6 +1,6 @@
 // Migration tools drop the tables in `public` that they do not know, so ours go to another schema: their `home`.
 // A table that moves leaves a view on the `search_path`. See
-// docs/decisions/0154-defaults-of-the-store-topics-and-caches.md.
+// docs/design/postgres.md#joining-the-transactions-of-an-application.
 import { maxIdleMsOf } from '../../../core/contracts/idle-transactions.ts'
 import { sqlFailureOf, sqlLibraryOf, withoutPlugins } from '../../../core/contracts/sql-transaction.ts'
 import type { World } from '../../../core/contracts/world.ts'

@@ -1,6 +1,6 @@
 // Enforces a workflow's `perKey` limits. A keyed run has a job in a second queue, whose limits decide when the run
 // begins. That job wakes the run, and stays active while the run counts
-// (docs/decisions/0144-runs-take-turns-in-a-queue.md).
+// (docs/design/workflow-engine.md#runs-with-a-key-take-turns).
 import { errorText } from '../../../core/base/error-text.ts'
 import { interrupt } from '../../../core/block/interrupt.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'

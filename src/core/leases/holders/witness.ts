@@ -42,7 +42,7 @@ const waitMessage =
 /**
  * Ends the leases of a process that is proved dead: we own the folder that it owned, or our machine says so. A
  * process that is only silent may still be working, so it keeps its leases, and one line is logged
- * (docs/decisions/0190-proof-of-death-ends-leases.md).
+ * (docs/design/leases-and-outages.md#proof-of-death-ends-a-lease-at-once).
  */
 export class Witness {
   readonly #parts: HolderParts

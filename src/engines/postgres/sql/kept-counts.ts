@@ -8,7 +8,7 @@ const maxLag = 32
 /**
  * PostgreSQL counts by reading every row. So readers store the count of a large prefix with its revision, and later
  * add the creates and deletes from the history. Writers pay nothing. See
- * `docs/decisions/0108-readers-keep-the-counts.md`.
+ * `docs/design/postgres.md#readers-keep-the-counts`.
  */
 export const keyCountsTable = `
   create unlogged table key_counts (

@@ -10,7 +10,7 @@ export const hasSharedSyncs = (schema: string): string => hasFunction(schema, 'b
 /**
  * Lets processes share disk syncs. A "late" write commits without waiting for the disk, which frees the store's lock.
  * It then notifies its watchers, and waits for the disk by committing a flush mark. Readers read only up to that
- * mark. See `docs/decisions/0107-postgres-reads-at-a-flush-mark.md`.
+ * mark. See `docs/design/postgres.md#writes-share-their-syncs`.
  */
 export const sharedSyncs = (schema: string): string =>
   `${renameTables}${watchedSpansTable}${flushedTable}${flushingViews(schema)}

@@ -1,5 +1,6 @@
 // The SQL that detects a failover, restart or restore of PostgreSQL, each of which may lose writes. Revisions and
-// lease ids then skip ahead, so that no fencing token repeats. See `docs/decisions/0056-postgres-timelines.md`.
+// lease ids then skip ahead, so that no fencing token repeats. See
+// `docs/design/restores.md#postgresql-checks-its-timeline`.
 //
 // The state is one row of `sessions`, read as `v_known`. Its `sequence` is the WAL timeline, and its `reply` has:
 // - `origin`, `since`: the ids of the table, database and cluster, and when the row's main facts last changed.
@@ -54,7 +55,10 @@ export const currentTimeline = 'left(pg_walfile_name(pg_current_wal_lsn()), 8)'
 /** Whether a standby has each commit before it is acknowledged. Commands override `synchronous_commit = off`. */
 const isSynchronous = `(current_setting('synchronous_standby_names') <> '' and current_setting('synchronous_commit') <> 'local')`
 
-/** The store takes each restart for a possible restore. See `docs/decisions/0160-a-restart-may-be-a-restore.md`. */
+/**
+ * The store takes each restart for a possible restore. See
+ * `docs/design/restores.md#a-restart-of-postgresql-may-be-a-restore`.
+ */
 const serverStart = `to_jsonb((date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint)`
 
 /** Watches that are not past this revision may have seen lost writes. */

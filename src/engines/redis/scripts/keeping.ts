@@ -92,7 +92,8 @@ return answer
 /**
  * Ends expired leases at one revision, with at most `keysMax` keys unless a single lease has more. A lease from
  * before a restart or a gap in sweeps (an earlier "lease epoch") is extended instead. Every short-lived client begins
- * such an epoch, so a lease is extended only once between renewals; see decision 163. Any client may call it.
+ * such an epoch, so a lease is extended only once between renewals; see
+ * docs/design/leases-and-outages.md#leases-when-no-client-is-running. Any client may call it.
  *
  * ARGV: store, channel, most leases, the epoch of the client's first sweep or '', bytes of history.
  * Returns { lease epoch, milliseconds until the next lease expires, if there is one }.
@@ -265,8 +266,9 @@ if wanted > revision then skipTo(wanted, true) end
 `
 
 /**
- * Keeps fencing tokens rising on a server that may have lost writes; see decision 138. After a restart or failover,
- * other scripts fail until this has run. ARGV: store, whether the server is unsafe, the highest revision seen.
+ * Keeps fencing tokens rising on a server that may have lost writes; see docs/design/restores.md#redis-skips-revisions.
+ * After a restart or failover, other scripts fail until this has run. ARGV: store, whether the server is unsafe, the
+ * highest revision seen.
  */
 export const protectMain = String.raw`${skipping}
 enter(false, true)

@@ -1,4 +1,4 @@
-// Lists of runs, for searches by time, key, tag and parent (docs/decisions/0180-runs-are-found-in-lists.md).
+// Lists of runs, for searches by time, key, tag and parent (docs/design/workflow-engine.md#runs-are-found-in-lists).
 //
 //   by/LIST/NAME/TIME/ID    in start order: all runs, or those in one rare state
 //   by/LIST/NAME/ID         in path order: the open or the ended runs of a key or tag

@@ -1,6 +1,6 @@
 // Runs a new run's first task in the process that starts it, without a job. The run is "held": it belongs to that
 // process's lease until it ends or has to wait. If the lease ends first, any worker gives the run a job
-// (docs/decisions/0183-a-run-is-a-row.md).
+// (docs/design/postgres.md#a-run-is-a-row).
 import { withAnySignal } from '../../../../core/base/any-signal.ts'
 import { detached } from '../../../../core/base/async-context.ts'
 import { withinScope } from '../../../../core/block/call-scope.ts'
