@@ -1,6 +1,6 @@
 export interface PastRelease {
   readonly commit: string
-  /** Its number in the changelog. Up to 0.3.0, every package called itself 0.1.0. */
+  /** Its number. Up to 0.3.0, every package called itself 0.1.0. */
   readonly version?: string
 }
 

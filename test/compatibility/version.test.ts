@@ -13,11 +13,16 @@ test("the package's version is not that of a recorded release", () => {
   expect(recorded).not.toContain(version)
 })
 
-test('every recording is in the history, and has its section in the changelog', () => {
+test('every recording is in the history', () => {
   const commits = releaseHistory.map(({ commit }) => commit)
   expect(readdirSync(storedFile('releases')).sort()).toEqual(commits.sort())
   expect(recorded).toHaveLength(commits.length - 1)
-  expect(read('CHANGELOG.md').match(/(?<=^## )\S+/gm)).toEqual([version, ...recorded.toReversed()])
+})
+
+// The steps of an older release move to docs/operations/older-releases.md.
+test('the changelog has this version and the newest releases, without a gap', () => {
+  const sections = read('CHANGELOG.md').match(/(?<=^## )\S+/gm) ?? []
+  expect(sections).toEqual([version, ...recorded.toReversed()].slice(0, Math.max(2, sections.length)))
 })
 
 test.each(['package.json', 'package-lock.json'])('%s has the version that the code reports', (file) => {
