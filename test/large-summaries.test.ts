@@ -43,7 +43,7 @@ test('workflows are counted from the index, which each sweep repairs by one page
     expect(quick.runs.map(({ id }) => id)).toEqual(['parked', 'failing', '0.0'])
     expect(await countParked(raw, {})).toEqual([{ name: 'or/der', parked: 1 }])
 
-    // As a worker of 0.2 writes it, without an index entry.
+    // The older stored form, which has no index entry.
     await copy('parked', 'z/old')
     for (const isDone of [false, true]) {
       await indexUpkeep.sweep(raw, world.clock.wallMs(), new AbortController().signal)

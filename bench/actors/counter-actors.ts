@@ -1,7 +1,6 @@
 import type { Althing } from 'althing'
 import { note } from './counters.ts'
 
-/** `get` and `add` also run on version 0.2. */
 export function openCounters({ actors }: Althing) {
   return actors.open('counters', {
     state: { counter: { count: 0, note } },

@@ -2,7 +2,7 @@ import { open } from 'althing'
 import { z } from 'zod'
 
 const althing = await open('memory:')
-await althing.caches.open('prices').set('tea', { euros: 4 }) // as an earlier release did
+await althing.caches.open('prices').set('tea', { euros: 4 }) // the shape before a deploy
 
 const prices = althing.caches.open('prices', {
   schema: z.object({ cents: z.number() }),

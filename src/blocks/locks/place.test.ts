@@ -27,7 +27,7 @@ describe('a place in a line', () => {
         const clock = { ...world.clock, wallMs: () => world.clock.wallMs() + aheadMs }
         return new ArrivalIds({ random, clock })
       })
-      /** Those of the release before are hexadecimal. */
+      /** Some names are hexadecimal, which gives them no order of arrival. */
       const name = (): string =>
         random.integer(0, 3) === 0
           ? Buffer.from(random.bytes(8)).toString('hex')

@@ -147,7 +147,7 @@ export interface MemberStatus extends NodeLocation {
   readonly sinceReplyMs?: number
   /** Whether the member has lost log entries that it had acknowledged. Reported only by the leader. */
   readonly hasLostData?: boolean
-  /** The member's health, from the failure detector. Absent if it was not seen yet, or runs an older release. */
+  /** The member's health, from the failure detector. Absent if it was not seen yet. */
   readonly seen?: MemberSight
   /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
   readonly doors?: readonly EndpointAddress[]

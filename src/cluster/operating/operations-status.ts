@@ -24,7 +24,7 @@ export interface OperationsStatus {
   readonly crowded: readonly CrowdedStore[]
   /** Up to 20 groups on this node, besides the default store, that have no known leader. */
   readonly leaderless: readonly string[]
-  /** The groups that need an operator. Empty except on the cluster's leader, and absent from older releases. */
+  /** The groups that need an operator. Empty except on the cluster's leader. */
   readonly troubled?: readonly TroubledGroup[]
   /** The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored. */
   readonly blocks?: BlockHealth

@@ -174,7 +174,7 @@ function fieldsOf(value: object): Map<string, unknown> {
   return fields
 }
 
-/** Copies an object with its class, so that error trackers still group an error as before. */
+/** Copies an object with its class, so that error trackers group the copy like the original. */
 function copyOf(original: object, fields: readonly [string, unknown][]): object {
   const copy = isError(original) ? new Error() : {}
   for (const [name, value] of fields) {

@@ -106,7 +106,7 @@ test('a move waits for a backup, and doctor finds a home that was restored from 
     await moving
     expect(await plugin.findings(access)).toMatchObject([{ severity: 'ok' }])
     await expect(openBank(world, saved.set('main', await snapshot('main')))).rejects.toThrow('adopt-homes')
-    // As saved by 0.3.
+    // The older stored form.
     for (const [name, kvs] of saved)
       saved.set(
         name,

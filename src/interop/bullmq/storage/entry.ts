@@ -22,7 +22,7 @@ export type JobState =
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 
 export interface BullFields extends OldFields {
-  /** The storage layout version. It is absent in the legacy layout. */
+  /** The storage layout version. It is absent in the first layout: see `migrations/`. */
   readonly layout?: 2
   readonly opts: JobsOptions
   readonly parent?: (JobPlace & { readonly family?: string }) | undefined

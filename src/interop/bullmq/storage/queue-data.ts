@@ -58,7 +58,7 @@ export class QueueData {
     this.ids = new Uuids(this.world)
   }
 
-  /** Migrates the queue from the legacy layout on first use. If this process cannot write, a worker does so later. */
+  /** Migrates the queue from the first layout on first use. If this process cannot write, a worker does so later. */
   ready(): Promise<this> {
     this.#ready ??= detached(() => convertOldLayout(this)).then(
       () => this,

@@ -21,7 +21,7 @@ export interface NotifiedMail {
   readonly isNotified?: true
   /** The map's entries, newest first. Without this index, each notification would hold up its agent for a read. */
   readonly notified?: readonly Listed[]
-  /** Releases 0.1 and 0.2 kept them here. */
+  /** Only in older stored state, which has no map. */
   readonly notifications?: readonly Notification[]
 }
 

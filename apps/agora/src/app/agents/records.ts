@@ -78,7 +78,7 @@ export const postsMap = 'posts'
 export interface FeedRecord {
   /** The number of the newest post. */
   readonly posted: number
-  /** Posts that are not in the map, newest first: those of `populate` and of releases 0.1 and 0.2. */
+  /** Posts that are not in the map, newest first: those of `populate`, and of older stored state. */
   readonly posts: readonly Post[]
   /** When the last posts were made, newest first; `null` for a hidden one. */
   readonly times?: readonly (number | null)[]

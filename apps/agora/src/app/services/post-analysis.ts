@@ -95,7 +95,7 @@ export function findingsOf({ topics }: Althing): Topic<Finding> {
 export async function analysePosts(althing: Althing, log: EventLog, signal: AbortSignal): Promise<void> {
   const build = (flow: Flow): void => pipeline(flow, log.topic, findingsOf(althing))
   const options = { partitions: 1, commitEvery: '4s', memory: '8MiB', delivery: 'at-least-once' } as const
-  // The jobs of earlier releases cannot be removed while one of their workers runs.
+  // Older stores have jobs under these names, which nothing runs. A failed removal is repeated at the next start.
   for (const { name } of await althing.streams.list({ signal }))
     if (name === 'agora' || name === 'agora-posts')
       await althing.streams.remove(name, { signal }).catch(() => {})
