@@ -105,7 +105,7 @@ export class TopicMover implements LogMover {
     const all = await this.#withRetries(async () => {
       const log = (this.#logs.from ??= await from.openLog?.())
       const found = await log?.topics().catch((error: unknown) => {
-        // The cluster runs a release that has no topics.
+        // The cluster does not serve topics.
         if (log.capabilities.transactions === 'markers' && isAlthingError(error, 'incompatible-peer'))
           return []
         if (!isAlthingError(error, 'permission-denied')) throw error
