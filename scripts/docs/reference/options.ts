@@ -58,7 +58,8 @@ function homesOf(types: readonly OptionType[]): Map<string, OptionType> {
   for (const ofPath of Map.groupBy(types, ({ importPath }) => importPath).values())
     for (const type of ofPath.toSorted((a, b) => a.options.length - b.options.length))
       for (const { id, declaredBy } of type.options)
-        if (!homes.has(id) || type.symbol.declarations?.some((node) => node === declaredBy)) homes.set(id, type)
+        if (!homes.has(id) || type.symbol.declarations?.some((node) => node === declaredBy))
+          homes.set(id, type)
   return homes
 }
 
