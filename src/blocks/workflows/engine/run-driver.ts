@@ -1,5 +1,6 @@
 // Manages this process's workflow workers: one for each defined workflow, on a queue of its own. `RunStarter` stores
 // new runs, and `JobHandler` handles each job.
+import { BackgroundPace } from '../../../core/admission/background-pace.ts'
 import { LentSlots } from '../../../core/admission/work-wait.ts'
 import { dryStart } from '../../../core/block/dry-start.ts'
 import { keySegment } from '../../../core/block/names.ts'
@@ -69,16 +70,19 @@ export class RunDriver {
   /** Starts a worker. Returns a function that stops it, unless its definition has been replaced meanwhile. */
   drive(place: RunPlace, code: Code, options: DefinitionOptions): () => Promise<void> {
     const { parts } = this
-    const { concurrency = 100, perKey } = options
+    const { concurrency = 100, perKey, background = false } = options
     const queue = queueOf(place.name, place.step)
     const pathPrefixes = (place.family ?? [place.name]).map((name) => `${keySegment('name', name)}/`)
     if (typeof code.body !== 'function') throw invalidArgument('body', code.body, 'an async function')
     if (!replaces(options) && this.#workersByQueue.has(queue)) throw alreadyDefined(place.name)
+    if (typeof background !== 'boolean') throw invalidArgument('background', background, 'true or false')
     const stated = statedIn(options)
     const definition = definitionOf(parts.world, code, options)
     const worker = this.#newWorker(queue, place.name, definition, concurrency)
     const task = this.#handlerOf(queue, pathPrefixes, worker)
-    const handle = withOutput(parts, options.output, task, (job) => this.#runs.fresh.isFirst(job))
+    const run = withOutput(parts, options.output, task, (job) => this.#runs.fresh.isFirst(job))
+    const pace = background ? new BackgroundPace(parts.world) : undefined
+    const handle: Handler<RunJob> = pace === undefined ? run : (job) => pace.run(() => run(job))
     wholeNumber('concurrency', concurrency, 1, 10_000)
     worker.sharedOptions.define(definition, stated)
     const handleWithinLimit = parts.ownTasks?.share(queue, concurrency, handle) ?? handle

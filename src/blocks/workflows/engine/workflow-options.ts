@@ -32,6 +32,11 @@ export interface WorkflowOptions {
    */
   readonly concurrency?: number
   /**
+   * Whether these workflows give way to the process's other work, such as requests. While the event loop is behind,
+   * fewer than `concurrency` run at once, down to eight. Default false.
+   */
+  readonly background?: boolean
+  /**
    * Limits for each group of runs that share a `key`, across all processes. `concurrency` counts a run until it
    * ends, even while it waits, and `rate` counts starts. A key's runs begin in order, and keys take turns; pass
    * `{}` for that alone. Default: keys are ignored.
@@ -91,6 +96,7 @@ export const workflowOptionNames = [
   'childTimeout',
   'keepFor',
   'concurrency',
+  'background',
   'parkAfter',
   'reportParked',
   'abortOnCancel',

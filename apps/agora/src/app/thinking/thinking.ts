@@ -41,7 +41,7 @@ export function thinkingBy(options: ThinkingOptions): StartService {
       'agora.think',
       (workflow, situation: Situation) => think(workflow, situation, { ...options, agents, budget }),
       // Turns that wait for the budget hold no slot. What lasts of a turn is in its agent's memory.
-      { concurrency: 300, keepFor: '1m' },
+      { concurrency: 300, background: true, keepFor: '1m' },
     )
     const counts = { turns: 0, failedTurns: 0 }
     const minds = openMinds(
