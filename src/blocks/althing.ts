@@ -160,6 +160,7 @@ const optionNames = Object.keys({
   awaitStore: true,
   mustExist: true,
   cacheBytes: true,
+  shared: true,
   timeout: true,
   token: true,
   user: true,
@@ -762,13 +763,16 @@ function followHealth(
 export function clientOn(
   engine: Pick<Engine, 'store' | 'world'>,
   scheme: string,
-  options: ClientOptions,
+  options: ClientOptions & Pick<EngineOptions, 'shared'>,
 ): { readonly althing: Althing; readonly parts: BlockParts } {
   const althing = new Althing(engine.store, engine.world, options)
   const parts = openedStores.get(engine.store)?.parts as BlockParts
   const { store, world, keeper, program } = parts
+  const sharesFolder = options.shared === true
+  // Of the processes that share a folder, only the one that opened it has the store itself.
+  const ownsFolder = scheme === 'file' && (!sharesFolder || engine.store.extendLease !== undefined)
   if (world.isServerless !== true && scheme !== 'memory' && store.capabilities.sharded !== true)
-    keeper.holders = new Holders({ store, world, program, ownsFolder: scheme === 'file' }, (ttlMs, call) =>
+    keeper.holders = new Holders({ store, world, program, ownsFolder, sharesFolder }, (ttlMs, call) =>
       keeper.keep(ttlMs, call),
     )
   return { althing, parts }

@@ -24,7 +24,7 @@ function adviceAbout(pid: number): string {
   const advice = 'stop it first, or choose another folder'
   if (pid === process.pid)
     return `${advice}. That id is this process's own: call open() once, and keep the result on globalThis if modules are reloaded`
-  if (Reflect.get(process.getBuiltinModule('node:cluster'), 'isWorker'))
-    return `${advice}. Workers of a cluster cannot share a folder: connect them to a server, such as \`althing dev\``
-  return advice
+  return process.platform === 'win32'
+    ? `${advice}. For several processes, use a server such as \`althing dev\``
+    : `${advice}. To use it from several processes, pass { shared: true } to open()`
 }

@@ -32,14 +32,21 @@ export class MessageSocket {
     socket.write(preface)
   }
 
-  /** Resolves once the system has taken the message, or the connection has ended. */
-  async send(message: Uint8Array): Promise<void> {
+  /** Resolves once the system has taken the message, or the connection has ended. One tick's messages share a write. */
+  send(message: Uint8Array): Promise<unknown> {
+    const socket = this.#socket
+    if (socket.writableCorked === 0) {
+      socket.cork()
+      process.nextTick(() => socket.uncork())
+    }
+    const pieces: Uint8Array[] = []
     for (let at = 0; at <= message.length; at += frameBytes) {
       const frame = message.subarray(at, at + frameBytes)
       const header = Buffer.allocUnsafe(frameHeaderBytes)
       encodeFrameHeader(header, 0, frame)
-      await new Promise((resolve) => this.#socket.write(Buffer.concat([header, frame]), resolve))
+      pieces.push(header, frame)
     }
+    return new Promise((resolve) => socket.write(Buffer.concat(pieces), resolve))
   }
 
   close(): void {

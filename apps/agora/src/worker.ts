@@ -134,6 +134,7 @@ const isReady = new Promise<void>((resolve) => (onReady = resolve))
 const id = values.id ?? `agora-${process.pid}`
 const althing = await open(values.store, {
   maxOutage: 0,
+  shared: true,
   ...(values.log === '' ? {} : { log: values.log }),
   ...(values.blobs === '' ? {} : { blobs: values.blobs }),
   traces: share !== undefined && { service: values.service, instance: id, share, sampling: 'head' },

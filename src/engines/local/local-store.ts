@@ -43,6 +43,7 @@ import { ownBatch, ownKeyValue, ownReads, ownTxnReply } from '../../cluster/stor
 import { type StoreBounds, withReserve } from '../../cluster/store/store-admission.ts'
 import type { Callback } from '../../cluster/store/group-copy.ts'
 import { StoreHost } from '../../cluster/store/store-host.ts'
+import type { Guests } from './share-store.ts'
 import { LocalBroadcast } from './local-broadcast.ts'
 import type { Watcher } from '../../cluster/store/watch-hub.ts'
 import { WatchStream } from '../../cluster/store/watch-stream.ts'
@@ -85,7 +86,7 @@ const noSession = { session: 0, sequence: 0, acknowledged: 0 }
 export async function startLocalStore(
   given: LocalStoreOptions,
   { localLog, localBlobs, localJobs, reserveShare }: EngineAdapters,
-  share?: (store: Store) => Promise<{ close(): Promise<void> } | undefined>,
+  share?: (store: Store) => Promise<Guests | undefined>,
 ): Promise<LocalStore> {
   const options = withReserve(given, { reserveShare })
   const { world, directory, cacheBytes } = options
@@ -93,7 +94,6 @@ export async function startLocalStore(
   const node =
     directory === undefined ? createMemoryNodeStorage() : await openNodeStorage(world, directory, files)
   let store: LocalStore | undefined
-  let shared: { close(): Promise<void> } | undefined
   try {
     const opened = node.groups.get(1) ?? (await node.createGroup(1, { voters: [1] }))
     const ready = Promise.withResolvers<void>()
@@ -126,7 +126,7 @@ export async function startLocalStore(
       world,
       host,
       durability,
-      () => shared?.close().then(() => node.close()) ?? node.close(),
+      () => node.close(),
       localLog && (() => localLog({ ...options, node, durability, failed })),
       localBlobs && (() => localBlobs(options)),
       localJobs,
@@ -134,7 +134,7 @@ export async function startLocalStore(
     await resumeState(store, directory, previousTerm)
     // Start the topics' partitions, or they would neither apply their retention nor let the write-ahead log be cut.
     if (node.groups.size > 1) await store.openLog()
-    shared = await share?.(store)
+    store.guests = await share?.(store)
     return store
   } catch (error) {
     await (store ?? node).close()
@@ -170,6 +170,8 @@ export class LocalStore extends CommandStore implements Store {
   readonly host: StoreHost
   /** Opens the job store that queues use. */
   readonly openJobs?: () => Promise<JobStore>
+  /** @internal The other processes that use this store. */
+  guests: Guests | undefined
   readonly #world: World
   readonly #release: () => Promise<void>
   readonly #streams = new Set<WatchStream>()
@@ -177,6 +179,7 @@ export class LocalStore extends CommandStore implements Store {
   readonly #blobs: LazyPromise<LocalBlobs> | undefined
   readonly #bursts: BurstTracker
   #inherited: InheritedLeases | undefined
+  #draining: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
   /** Use `openLocalStore`, which also opens the storage. */
@@ -322,8 +325,9 @@ export class LocalStore extends CommandStore implements Store {
 
   /** Closes the store, and ends its watches. */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
+    const close = (): Promise<void> => (this.#closing ??= this.#close())
+    this.#draining ??= this.guests?.drain()
+    return this.#draining?.then(close) ?? close()
   }
 
   async #close(): Promise<void> {
@@ -332,6 +336,7 @@ export class LocalStore extends CommandStore implements Store {
     this.host.close()
     await this.#topics?.ifLoaded((topics) => topics.close())
     await this.#blobs?.ifLoaded((folder) => folder.close())
+    await this.guests?.close()
     await this.#release()
   }
 

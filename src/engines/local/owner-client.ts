@@ -2,7 +2,12 @@ import { resolve } from 'node:path'
 import { anySignal } from '../../core/base/any-signal.ts'
 import type { BlobInfo, Blobs } from '../../core/contracts/blobs.ts'
 import { type ErrorJson, errorFromJson } from '../../core/contracts/errors.ts'
-import type { JobStepReply, JobStore } from '../../core/contracts/job-store.ts'
+import type {
+  JobEventBatch,
+  JobEventsOptions,
+  JobStepReply,
+  JobStore,
+} from '../../core/contracts/job-store.ts'
 import type {
   Broadcast,
   CallOptions,
@@ -14,7 +19,7 @@ import type {
 import type { World } from '../../core/contracts/world.ts'
 import { dialOwner } from '../../world/owner-socket.ts'
 import { storeDirectory } from '../open/data-folder.ts'
-import { OwnerLink } from './owner-link.ts'
+import { OwnerLink, type Sharing } from './owner-link.ts'
 import { type Contracts, type Description, plainMethods, type Target } from './owner-protocol.ts'
 import { chunksOf } from '../../core/contracts/blob-arguments.ts'
 
@@ -27,12 +32,16 @@ export async function connectToOwner(world: World, folder: string): Promise<Stor
   const socket = await dialOwner(directory)
   if (socket === undefined) return undefined
   socket.close()
+  return await storeThrough(world, directory)
+}
+
+export async function storeThrough(world: World, directory: string, sharing?: Sharing): Promise<Store> {
   const links = new Set<OwnerLink>()
   async function open<Each extends Target>(
     target: Each,
     more?: (link: OwnerLink) => Partial<Contracts[Each]>,
   ): Promise<Contracts[Each]> {
-    const link = new OwnerLink(world, directory, target)
+    const link = new OwnerLink(world, directory, target, sharing)
     const { fields, methods } = await link.call<Description>('describe', [])
     const plain = Object.entries(plainMethods[target] as Record<string, number>)
       .filter(([name]) => methods.includes(name))
@@ -65,8 +74,16 @@ function plainMethod(link: OwnerLink, name: string, length: number) {
 function watchThrough(link: OwnerLink, request: WatchRequest): Watch {
   const closed = new AbortController()
   const signal = anySignal([closed.signal, request.signal])
-  const batches = endingAt(signal, link.stream<WatchBatch>('watch', [], { ...request, signal }))
-  return Object.assign(batches, { close: () => closed.abort() })
+  let seen: number | undefined
+  const position = () => ({ ...request, signal, ...(seen !== undefined && { fromRevision: seen + 1 }) })
+  async function* batches(): AsyncGenerator<WatchBatch> {
+    for await (const batch of link.resumed<WatchBatch>('watch', [], position)) {
+      if (batch.kind === 'created' && seen !== undefined) continue
+      seen = batch.revision
+      yield batch
+    }
+  }
+  return Object.assign(endingAt(signal, batches()), { close: () => closed.abort() })
 }
 
 /** Ends a cancelled subscription without an error. */
@@ -99,7 +116,7 @@ function jobMethods(link: OwnerLink): Partial<JobStore> {
           ? { ...reply, error: errorFromJson(reply.error as unknown as ErrorJson) }
           : reply,
       ),
-    events: (queue, options) => endingAt(options.signal, link.stream('events', [queue], options)),
+    events: (queue, options) => endingAt(options.signal, eventsThrough(link, queue, options)),
     listen: (queue, hear, worker) => {
       // Jobs may have arrived while nobody listened.
       const { ready, stop } = link.listen(worker === undefined ? [queue] : [queue, worker], hear, () =>
@@ -108,6 +125,21 @@ function jobMethods(link: OwnerLink): Partial<JobStore> {
       ready.catch(() => {})
       return stop
     },
+  }
+}
+
+async function* eventsThrough(
+  link: OwnerLink,
+  queue: string,
+  options: JobEventsOptions,
+): AsyncGenerator<JobEventBatch> {
+  let { after } = options
+  let isWatching = false
+  for await (const batch of link.resumed<JobEventBatch>('events', [queue], () => ({ ...options, after }))) {
+    if (batch.kind === 'watching' && isWatching) continue
+    isWatching = true
+    after = batch.kind === 'events' ? (batch.events.at(-1)?.position ?? after) : batch.position
+    yield batch
   }
 }
 

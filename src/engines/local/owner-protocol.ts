@@ -1,7 +1,7 @@
 // Calls to the process that owns a `file:` store. Each call has a connection of its own, and closing it cancels the
 // call. The client sends a request, then the items of a body if it has one. The owner answers with items.
+// A process that shares the folder makes too many calls for that, and sends them as the body of one long call.
 import { asBuffer } from '../../core/base/bytes.ts'
-import { mapValues } from '../../core/base/map-values.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type ErrorJson, errorFromJson } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -19,6 +19,8 @@ export interface Contracts {
   blobs: Blobs
 }
 
+export type Items = AsyncIterable<unknown> | Iterable<unknown>
+
 export type Target = keyof Contracts
 
 export type OwnerRequest = readonly [
@@ -29,6 +31,19 @@ export type OwnerRequest = readonly [
   options: object,
 ]
 type Message = readonly ['item', unknown] | readonly ['end'] | readonly ['error', ErrorJson]
+
+/** Begins a call whose body is numbered requests, and whose items, after the first, are their answers. */
+export const lineOpening: OwnerRequest = [ownerProtocol, 'store', 'line', [], {}]
+/** `open` and `next` are answered with a stream's next item, so a slow reader holds the stream back. */
+export type LineRequest =
+  readonly [id: number, 'call' | 'open', OwnerRequest] | readonly [id: number, 'next' | 'cancel']
+export type LineAnswer = readonly [id: number, 'item', unknown] | readonly [id: number, 'error', ErrorJson]
+
+export function isReadMethod(method: string): boolean {
+  return /^(describe|range|leases|watch|events|get|head|list.*|status|state|queues|topics|read|offsetAt)$/.test(
+    method,
+  )
+}
 
 /** The answer to `describe`: a contract's constants, and which of its plain methods the owner has. */
 export interface Description {
@@ -81,28 +96,28 @@ export function decode(bytes: Uint8Array): unknown {
 
 function tagged(value: unknown): unknown {
   if (value === undefined) return []
-  if (typeof value === 'number' && !Number.isFinite(value)) return ['number', String(value)]
+  if (typeof value === 'number') return Number.isFinite(value) ? value : ['number', String(value)]
+  if (typeof value !== 'object' || value === null) return value
   if (ArrayBuffer.isView(value)) return ['bytes', asBuffer(value as Uint8Array).toString('base64')]
-  return Array.isArray(value) ? ['list', value.map(tagged)] : withFields(value, tagged)
+  return Array.isArray(value) ? ['list', value.map(tagged)] : changeFields({ ...value }, tagged)
 }
 
 function untagged(value: unknown): unknown {
-  if (!Array.isArray(value)) return withFields(value, untagged)
+  if (typeof value !== 'object' || value === null) return value
+  if (!Array.isArray(value)) return changeFields(value, untagged)
   const [tag, content] = value as unknown[]
   if (tag === 'number') return Number(content)
   if (tag === 'bytes') return new Uint8Array(Buffer.from(String(content), 'base64'))
   return tag === 'list' ? (content as unknown[]).map(untagged) : undefined
 }
 
-function withFields(value: unknown, change: (field: unknown) => unknown): unknown {
-  if (typeof value !== 'object' || value === null) return value
-  return mapValues(value as Record<string, unknown>, change)
+function changeFields(object: object, change: (field: unknown) => unknown): object {
+  const fields = object as Record<string, unknown>
+  for (const name of Object.keys(fields)) fields[name] = change(fields[name])
+  return fields
 }
 
-export async function sendItems(
-  socket: MessageSocket,
-  items: AsyncIterable<unknown> | Iterable<unknown>,
-): Promise<void> {
+export async function sendItems(socket: MessageSocket, items: Items): Promise<void> {
   for await (const item of items) {
     await socket.send(encode(['item', item]))
     if (socket.closed.aborted) return

@@ -3,12 +3,15 @@ import type { UploadName } from '../../core/contracts/blobs.ts'
 import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStep } from '../../core/contracts/job-store.ts'
 import type { Store, WatchRequest } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { MessageSocket } from '../../world/owner-socket.ts'
 import {
   type Contracts,
   decode,
   type Description,
   encode,
+  type Items,
+  lineOpening,
   ownerProtocol,
   type OwnerRequest,
   plainMethods,
@@ -16,6 +19,7 @@ import {
   sendItems,
   type Target,
 } from './owner-protocol.ts'
+import { ServedLine } from './served-line.ts'
 
 interface Call {
   readonly args: readonly unknown[]
@@ -23,7 +27,6 @@ interface Call {
   readonly body: AsyncIterable<Uint8Array>
 }
 
-type Items = AsyncIterable<unknown> | Iterable<unknown>
 type Handler<Contract> = (contract: Contract, call: Call) => Items | Promise<Items>
 
 /** A listener that falls further behind is disconnected. */
@@ -65,9 +68,13 @@ const handlers: { readonly [Each in Target]: Readonly<Record<string, Handler<Con
 /** Answers other processes' calls on a store that this process owns. */
 export class OwnerServer {
   readonly #store: Store
+  readonly #world: World
+  readonly #lines = new Set<ServedLine>()
+  #isDraining = false
   readonly #clients = new Map<Target, Promise<{ close(): Promise<void> } | undefined>>()
 
-  constructor(store: Store) {
+  constructor(store: Store, world: World) {
+    this.#world = world
     this.#store = store
   }
 
@@ -76,7 +83,10 @@ export class OwnerServer {
     const { value } = await socket.messages.next()
     if (value === undefined) return
     try {
-      await sendItems(socket, await this.#answer(decode(value) as OwnerRequest, socket))
+      const request = decode(value) as OwnerRequest
+      if (this.#isDraining) throw refusal('closed', 'the store is closing')
+      if (request[0] === ownerProtocol && request[2] === lineOpening[2]) return await this.#serveLine(socket)
+      await sendItems(socket, await this.#answer(request, socket.closed, receiveItems(socket)))
     } catch (error) {
       await socket.send(encode(['error', asAlthingError(error).toJSON()]))
     }
@@ -84,21 +94,37 @@ export class OwnerServer {
     while ((await socket.messages.next()).done !== true);
   }
 
+  /** Hands the processes that share the folder over to its next owner. The store must still work meanwhile. */
+  drain(): Promise<unknown> | undefined {
+    this.#isDraining = true
+    if (this.#lines.size === 0) return undefined
+    return Promise.allSettled([...this.#lines].map((line) => line.drain(this.#world)))
+  }
+
   async close(): Promise<void> {
     await Promise.allSettled([...this.#clients.values()].map(async (client) => await (await client)?.close()))
+  }
+
+  async #serveLine(socket: MessageSocket): Promise<void> {
+    const line = new ServedLine(socket, (request, signal) => this.#answer(request, signal))
+    this.#lines.add(line)
+    await line.ended.finally(() => this.#lines.delete(line))
   }
 
   /**
    * Calls the method: through its handler if it has one, and else directly. `describe` lists what the target offers.
    */
-  async #answer([version, target, method, args, given]: OwnerRequest, socket: MessageSocket): Promise<Items> {
+  async #answer(
+    [version, target, method, args, given]: OwnerRequest,
+    signal?: AbortSignal,
+    body?: AsyncIterable<unknown>,
+  ): Promise<Items> {
     const contract =
       version === ownerProtocol && Object.hasOwn(handlers, target) ? await this.#open(target) : undefined
     if (contract === undefined) throw unsupported(target, method)
-    const options = { ...given, signal: socket.closed }
+    const options = { ...given, signal }
     if (Object.hasOwn(handlers[target], method)) {
-      const body = receiveItems(socket) as AsyncIterable<Uint8Array>
-      return await (handlers[target][method] as Handler<object>)(contract, { args, options, body })
+      return await (handlers[target][method] as Handler<object>)(contract, { args, options, body } as Call)
     }
     const methods = Object.keys(plainMethods[target]).filter((name) => name in contract)
     if (methods.includes(method))

@@ -6,28 +6,34 @@ import { listenAsOwner } from '../../world/owner-socket.ts'
 import { storeDirectory } from '../open/data-folder.ts'
 import type { OwnerServer } from './owner-server.ts'
 
-/** Lets the `althing` command reach a `file:` store that this process has open. A failure is only logged. */
-export async function shareStore(
-  store: Store,
-  { logger }: World,
-  folder: string,
-): Promise<{ close(): Promise<void> } | undefined> {
+export interface Guests {
+  /** Returns a promise if the store must keep working until then. */
+  drain(): Promise<unknown> | undefined
+  close(): Promise<void>
+}
+
+/** Lets other processes reach a `file:` store that this process has open. A failure is only logged. */
+export async function shareStore(store: Store, world: World, folder: string): Promise<Guests | undefined> {
   let server: Promise<OwnerServer> | undefined
+  let started: OwnerServer | undefined
   try {
     const listener = await listenAsOwner(join(folder, storeDirectory), (socket) => {
-      server ??= import('./owner-server.ts').then(({ OwnerServer }) => new OwnerServer(store))
+      server ??= import('./owner-server.ts').then(
+        ({ OwnerServer }) => (started = new OwnerServer(store, world)),
+      )
       server.then((each) => each.serve(socket)).catch(() => socket.close())
     })
     return {
+      drain: () => started?.drain(),
       close: async () => {
         await listener.close()
         await server?.then((each) => each.close()).catch(() => {})
       },
     }
   } catch (error) {
-    logger.log(
+    world.logger.log(
       'warn',
-      "could not open the data folder's control socket; the store works, but the althing command cannot reach it while this process runs",
+      "could not open the data folder's control socket; the store works, but neither the althing command nor other processes can reach it while this one runs",
       { error: errorText(error) },
     )
     return undefined

@@ -51,6 +51,12 @@ export interface EngineOptions extends ClientSecurity, RetiredSetting {
   readonly mustExist?: boolean
   /** For `file:` URLs, the approximate memory for keys, in bytes. More go to disk. Default: 96 MiB. */
   readonly cacheBytes?: number
+  /**
+   * For `file:` URLs, lets this process use a folder that another process of this machine and user has open. One
+   * of them runs the store, and another takes over when it ends. Default false. Without it, and on Windows, a second
+   * process fails with `conflict`.
+   */
+  readonly shared?: boolean
   /** The timeout for calls to a remote store that do not set their own. Default: `'5s'`. */
   readonly timeout?: Duration
 }
@@ -228,9 +234,14 @@ async function openLocal(url: string, options: EngineOptions, adapters: EngineAd
   const share = async (store: Store) =>
     await (await import('../local/share-store.ts')).shareStore(store, world, folderOf(url))
   // Another world's disk need not be a folder of this machine.
-  const isShared = url !== 'memory:' && options.world === undefined
-  const store = await startLocalStore({ ...place, cacheBytes }, adapters, isShared ? share : undefined)
-  return { store, world }
+  const isReachable = url !== 'memory:' && options.world === undefined
+  const own = () => startLocalStore({ ...place, cacheBytes }, adapters, isReachable ? share : undefined)
+  const { shared = false } = options
+  if (typeof shared !== 'boolean') throw invalidArgument('shared', shared, 'true or false')
+  // Windows has no socket that only one user can reach.
+  if (!shared || !isReachable || process.platform === 'win32') return { store: await own(), world }
+  const { openSharedFolder } = await import('../local/shared-folder.ts')
+  return { store: await openSharedFolder(world, folderOf(url), own), world }
 }
 
 export async function openCluster(

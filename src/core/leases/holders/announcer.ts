@@ -115,8 +115,8 @@ export class Announcer {
   }
 
   async #write(): Promise<void> {
-    const { store, world, ownsFolder } = this.#parts
-    if (!ownsFolder) this.#presence ??= world.presence?.announce().catch(() => undefined)
+    const { store, world, ownsFolder, sharesFolder } = this.#parts
+    if (!ownsFolder || sharesFolder) this.#presence ??= world.presence?.announce().catch(() => undefined)
     const presence = await this.#presence
     const leases = [...this.#unmarked.keys()].slice(0, maxWrites)
     const mark = async (lease: LeaseId): Promise<void> => {

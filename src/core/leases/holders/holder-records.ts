@@ -39,4 +39,6 @@ export interface HolderParts {
   readonly world: World
   readonly program: string
   readonly ownsFolder: boolean
+  /** True if other processes may use the folder too. They need this one's sign to learn of its death. */
+  readonly sharesFolder?: boolean
 }

@@ -93,7 +93,7 @@ export class Witness {
     const { world, ownsFolder } = this.#parts
     const { sign } = other.entry
     const examine = async (signal: AbortSignal): Promise<boolean> => {
-      if (ownsFolder && other.entry.ownsFolder === true) return await this.#endLeases(other, '')
+      if (ownsFolder && other.entry.ownsFolder === true) return await this.#endLeases(other)
       const found = typeof sign === 'string' ? await world.presence?.check(sign, signal) : undefined
       other.isNear = found !== undefined
       if (found === undefined) return true
@@ -112,11 +112,14 @@ export class Witness {
     })
   }
 
-  /** Revokes the leases of a dead process, and deletes its entry. Only marks that were sealed with its secret count. */
-  async #endLeases(other: OtherProcess, secret: string): Promise<true> {
+  /**
+   * Revokes the leases of a dead process, and deletes its entry. Only marks that were sealed with its secret count.
+   * A folder's owner needs no secret, since every writer of a folder may revoke any lease.
+   */
+  async #endLeases(other: OtherProcess, secret?: string): Promise<true> {
     const { store, world } = this.#parts
     const marks = await this.#marksOf(other)
-    const leases = marks.filter(({ lease, seal }) => seal === sealOf(secret, lease))
+    const leases = marks.filter(({ lease, seal }) => secret === undefined || seal === sealOf(secret, lease))
     await this.#revoke(leases)
     await store.txn({ then: [deleteKey(other.kv.key)] }, { signal: this.#signal })
     const fields = { program: other.entry.program, leases: leases.length }
