@@ -128,7 +128,7 @@ interface QueueWork {
   readonly minutes: number | undefined
 }
 
-export type AgoraLayout = 'cluster' | 'single' | 'postgres' | 'embedded'
+export type AgoraLayout = 'cluster' | 'single' | 'postgres' | 'embedded' | 'shared'
 
 export interface AgoraOptions {
   readonly agents: number
@@ -277,6 +277,7 @@ Options of agora, agora-size and agora-steps
   --http             no links: every request is plain HTTP
   --data FOLDER      of agora: keep the cluster and the logs there, so that the next run need not fill it
   --embedded         of agora: one server process on file:, which gets kill -9 at the end, before its writes are checked
+  --shared           of agora: the same with two server processes, which share the folder
   --capacity         of agora: search for the highest rate with a p99 under 100 ms, up to --rate, and count that
   --postgres         of agora: one PostgreSQL in place of the nodes
   --floor            of agora: also measure nine bare processes at the same rate
@@ -344,6 +345,7 @@ const agoraFlags = {
   http: { type: 'boolean' },
   postgres: { type: 'boolean' },
   embedded: { type: 'boolean' },
+  shared: { type: 'boolean' },
   capacity: { type: 'boolean' },
   floor: { type: 'boolean' },
   profile: { type: 'boolean' },
@@ -364,7 +366,10 @@ const agoraAreas: Partial<Record<Area, Record<'agents' | 'rate' | 'seconds', str
 
 type AgoraValues = Partial<
   Record<'agents' | 'rate' | 'data' | 'seconds' | 'minutes', string> &
-    Record<'faults' | 'single' | 'http' | 'profile' | 'postgres' | 'embedded' | 'floor' | 'capacity', boolean>
+    Record<
+      'faults' | 'single' | 'http' | 'profile' | 'postgres' | 'embedded' | 'shared' | 'floor' | 'capacity',
+      boolean
+    >
 >
 
 interface Defaults {
@@ -498,7 +503,7 @@ function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
   if (seconds !== undefined && minutes !== undefined)
     throw new RangeError('give --seconds or --minutes, not both')
   if (faults && values.single === true) throw new RangeError('give --faults or --single, not both')
-  const [layout = 'cluster', other] = (['embedded', 'postgres', 'single'] as const).filter(
+  const [layout = 'cluster', other] = (['embedded', 'shared', 'postgres', 'single'] as const).filter(
     (name) => values[name],
   )
   if (other !== undefined) throw new RangeError(`give --${layout} or --${other}, not both`)

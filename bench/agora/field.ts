@@ -37,6 +37,7 @@ export const layoutTexts: Readonly<Record<AgoraLayout, string>> = {
   cluster: 'Three nodes, two workers, two gateways and two load processes',
   single: 'One node, one worker, one gateway and one load process',
   embedded: 'One server process on `file:` and one load process',
+  shared: 'Two server processes that share a folder, and one load process',
   postgres: 'PostgreSQL, two workers, two gateways and two load processes',
 }
 
@@ -48,6 +49,7 @@ export class Field {
   readonly agora: AgoraProcesses
   readonly #world: ReturnType<typeof createNodeWorld>
   readonly #probes: string
+  readonly #layout: AgoraLayout
   readonly #meter = new ProcessMeter()
 
   private constructor(
@@ -55,7 +57,9 @@ export class Field {
     world: ReturnType<typeof createNodeWorld>,
     probes: string,
     postgres: PostgresServer | undefined,
+    layout: AgoraLayout,
   ) {
+    this.#layout = layout
     this.postgres = postgres
     this.cluster = cluster
     this.agora = new AgoraProcesses(cluster)
@@ -82,7 +86,7 @@ export class Field {
     const postgres = layout === 'postgres' ? await PostgresServer.start() : undefined
     let cluster: DemoServer | undefined
     try {
-      if (layout === 'embedded') cluster = embeddedIn(world, dataFolder)
+      if (layout === 'embedded' || layout === 'shared') cluster = embeddedIn(world, dataFolder)
       cluster ??=
         postgres === undefined
           ? await LocalCluster.start({
@@ -93,7 +97,7 @@ export class Field {
             })
           : await useServer(world, postgres.url, dataFolder)
       await cluster.ready(patienceMs)
-      return await use(new Field(cluster, world, probes, postgres))
+      return await use(new Field(cluster, world, probes, postgres, layout))
     } finally {
       await cluster?.stop()
       await postgres?.stop()
@@ -120,9 +124,14 @@ export class Field {
     // The load gives up after 10 s, so a longer wait would start work that nobody awaits.
     const args = ['--link-wait', '3']
     if (this.isEmbedded) {
-      const address = `127.0.0.1:${(await freePorts(1))[0]}`
-      await this.agora.startWorkers(1, [...args, '--listen', address], embeddedRuntimeFlags())
-      this.agora.gatewayUrls.push(`http://${address}`)
+      const addresses = (await freePorts(this.#layout === 'shared' ? 2 : 1)).map(
+        (port) => `127.0.0.1:${port}`,
+      )
+      await this.agora.startWorkers(addresses.length, args, {
+        runtimeFlags: embeddedRuntimeFlags(),
+        addresses,
+      })
+      this.agora.gatewayUrls.push(...addresses.map((address) => `http://${address}`))
     } else
       await Promise.all([this.agora.startWorkers(this.width, args), this.agora.startGateways(this.width)])
     await this.answers(handle)

@@ -24,7 +24,7 @@ import { latencyMs, ScriptedProvider } from './scripted-provider.ts'
 import type { Stock } from './store-audit.ts'
 import { type ThinkingResult, ThinkingRun } from './thinking-run.ts'
 
-const defaults = { agents: 1_000_000, seconds: 600, rate: 278, kills: 3 }
+const defaults = { agents: 1_000_000, seconds: 600, rate: 278, kills: 3, processes: 1 }
 type Options = typeof defaults
 type Rival = OasisResult & { readonly inputTokens: number }
 
@@ -57,7 +57,7 @@ export const thinkingHeadline: Headline = {
     const text = { type: 'string' } as const
     const { values } = parseArgs({
       args: [...args],
-      options: { agents: text, seconds: text, rate: text, kills: text },
+      options: { agents: text, seconds: text, rate: text, kills: text, processes: text },
     })
     const option = (name: keyof Options): number => wholeNumber(`--${name}`, values[name]) ?? defaults[name]
     const options = {
@@ -65,6 +65,7 @@ export const thinkingHeadline: Headline = {
       seconds: option('seconds'),
       rate: option('rate'),
       kills: option('kills'),
+      processes: option('processes'),
     }
     if (options.agents < options.rate)
       throw new RangeError(`--agents is ${options.agents}, but must be at least --rate, ${options.rate}`)
@@ -129,7 +130,7 @@ function thinkingComparison(options: Options, result: ThinkingResult, rival: Riv
   const refused = steady.refused / steady.calls
   const used = (60 * (steady.inputTokens + steady.outputTokens)) / steady.seconds / tokensPerMinuteOf(options)
   return {
-    summary: `${count(options.agents)} agents in one process on \`file:\`, of which ${count(options.rate)} wake each second to think, for ${options.seconds} s`,
+    summary: `${count(options.agents)} agents in ${options.processes === 1 ? 'one process' : `${options.processes} processes`} on \`file:\`, of which ${count(options.rate)} wake each second to think, for ${options.seconds} s`,
     rivals: rival === undefined ? [] : [`OASIS ${rival.version}`],
     rows: [
       row(agentsRow, count(options.agents), undefined, ({ agents }) => count(agents)),

@@ -6,10 +6,11 @@ import type { Population } from '../../../apps/agora/src/load/population.ts'
 import { agoraScript } from '../../../src/programs/command/cluster/agora-processes.ts'
 import { freePorts } from '../../../src/server/free-ports.ts'
 import { Supervisor } from '../../../src/programs/node/supervisor.ts'
+import { lockHolder } from '../../../src/world/folder-lock.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { embeddedRuntimeFlags } from '../../agora/field.ts'
-import { ProcessMeter, type Usage } from '../../agora/process-meter.ts'
+import { ProcessMeter, sum } from '../../agora/process-meter.ts'
 import { askFor, registerGuests } from './guests.ts'
 import type { ProviderCounts, ScriptedProvider } from './scripted-provider.ts'
 import { StoreAudit } from './store-audit.ts'
@@ -23,6 +24,8 @@ export interface ThinkingPlan {
   readonly rate: number
   readonly seconds: number
   readonly kills: number
+  /** They share the folder. */
+  readonly processes: number
   readonly folder: string
 }
 
@@ -45,7 +48,6 @@ export interface ThinkingResult {
   readonly diskBytes: number
 }
 
-const name = 'agora'
 /** Brings a turn to the input tokens of an activation in OASIS. */
 const houseRules = 'Be kind to strangers, and say where your facts come from. '.repeat(58)
 const maxWarmUpMs = 30_000
@@ -53,14 +55,15 @@ const killEveryMs = 10_000
 /** The wait for late agents ends when none has woken for this long. */
 const settleMs = 15_000
 
-/** Agora's own worker on `file:`, with a mind for every agent. */
+/** Agora's own workers on `file:`, with a mind for every agent. */
 export class ThinkingRun {
   readonly #plan: ThinkingPlan
   readonly #supervisor: Supervisor
   readonly #meter = new ProcessMeter()
   readonly #data: string
   readonly #everyMs: number
-  #address = ''
+  /** Each worker's address, by its name. */
+  readonly #workers = new Map<string, string>()
   #onThinking = (): void => {}
 
   constructor(plan: ThinkingPlan) {
@@ -69,6 +72,11 @@ export class ThinkingRun {
     this.#supervisor = new Supervisor(world, path.join(plan.folder, 'logs'))
     this.#data = path.join(plan.folder, 'store')
     this.#everyMs = (1_000 * plan.population.agents) / plan.rate
+  }
+
+  /** Guests ask the first worker. */
+  get #address(): string {
+    return [...this.#workers.values()][0] as string
   }
 
   async run(): Promise<ThinkingResult> {
@@ -93,7 +101,7 @@ export class ThinkingRun {
   }
 
   async #create(): Promise<void> {
-    const { population, providerUrl, tokensPerMinute, folder } = this.#plan
+    const { population, providerUrl, tokensPerMinute, folder, processes } = this.#plan
     const [agents, store, rules] = [
       `${population.agents}`,
       `file:${this.#data}`,
@@ -107,12 +115,9 @@ export class ThinkingRun {
     this.#supervisor.forget(populate.name)
     say('giving them minds')
     writeFileSync(rules, houseRules)
-    this.#address = `127.0.0.1:${(await freePorts(1))[0]}`
     const flags = {
       store,
-      id: name,
-      listen: this.#address,
-      // No other worker could take over, so a short lease would gain nothing.
+      // A worker's death is noticed without its lease, so a short one would gain nothing.
       'actors-ttl': 30,
       features: 'none',
       traces: 'off',
@@ -121,16 +126,23 @@ export class ThinkingRun {
       'think-every': this.#everyMs / 1_000,
       'house-rules': rules,
     }
-    this.#supervisor.add({
-      name,
-      kind: 'worker',
-      script: agoraScript('worker'),
-      args: ['--answers', ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)],
-      env: { AGORA_MODEL: `${providerUrl}#scripted` },
-      runtimeFlags: embeddedRuntimeFlags(),
-      onLine: (line) => line.startsWith('{"event":"thinking"') && this.#onThinking(),
-    })
-    await this.#untilThinking()
+    for (const [i, port] of (await freePorts(processes)).entries()) {
+      const own = { id: `agora-${i + 1}`, listen: `127.0.0.1:${port}` }
+      this.#workers.set(own.id, own.listen)
+      this.#supervisor.add({
+        name: own.id,
+        kind: 'worker',
+        script: agoraScript('worker'),
+        args: [
+          '--answers',
+          ...Object.entries({ ...flags, ...own }).map(([flag, value]) => `--${flag}=${value}`),
+        ],
+        env: { AGORA_MODEL: `${providerUrl}#scripted` },
+        runtimeFlags: embeddedRuntimeFlags(),
+        onLine: (line) => line.startsWith('{"event":"thinking"') && this.#onThinking(),
+      })
+      await this.#untilThinking(own.id)
+    }
   }
 
   async #measure(): Promise<Steady> {
@@ -138,7 +150,11 @@ export class ThinkingRun {
     say(`measuring for ${seconds} s`)
     const read = async () => {
       const { turns } = await this.#status()
-      const { cpuSeconds, peakResidentBytes } = this.#meter.read(this.#supervisor.list()).get(name) as Usage
+      const usages = [...this.#meter.read(this.#supervisor.list())].filter(([name]) =>
+        this.#workers.has(name),
+      )
+      const cpuSeconds = sum(usages.map(([, usage]) => usage.cpuSeconds))
+      const peakResidentBytes = sum(usages.map(([, usage]) => usage.peakResidentBytes))
       return { ...provider.counts, turns, cpuSeconds, peakResidentBytes, seconds: performance.now() / 1_000 }
     }
     const first = await read()
@@ -150,16 +166,19 @@ export class ThinkingRun {
     return { ...(Object.fromEntries(growth) as typeof last), peakBytes: last.peakResidentBytes, guestWaitsMs }
   }
 
+  /** Each kill hits the worker that owns the folder. */
   async #kill(): Promise<{ readonly killedMs: number; readonly failedTurns: number }> {
     let [killedMs, failedTurns] = [0, 0]
     for (let kill = 1; kill <= this.#plan.kills; kill++) {
       say(`kill ${kill}`)
-      failedTurns += (await this.#status()).failedTurns
+      const pid = await lockHolder(path.join(this.#data, 'store'))
+      const name = this.#supervisor.list().find((each) => each.pid === pid)?.name as string
+      failedTurns += (await this.#status([name])).failedTurns
       this.#supervisor.kill(name)
       await this.#supervisor.exited(name)
       killedMs = Date.now()
       this.#supervisor.start(name)
-      await this.#untilThinking()
+      await this.#untilThinking(name)
       await sleep(killEveryMs)
     }
     return { killedMs, failedTurns }
@@ -181,13 +200,22 @@ export class ThinkingRun {
     }
   }
 
-  async #status(): Promise<ThinkingStatus> {
-    const reply = await fetch(`http://${this.#address}/thinking`)
-    if (!reply.ok) throw new Error(`GET /thinking: ${await reply.text()}`)
-    return (await reply.json()) as ThinkingStatus
+  /** The sum of these workers' counts. */
+  async #status(names = [...this.#workers.keys()]): Promise<Pick<ThinkingStatus, 'turns' | 'failedTurns'>> {
+    const all = await Promise.all(
+      names.map(async (name) => {
+        const reply = await fetch(`http://${this.#workers.get(name)}/thinking`)
+        if (!reply.ok) throw new Error(`GET /thinking: ${await reply.text()}`)
+        return (await reply.json()) as ThinkingStatus
+      }),
+    )
+    return {
+      turns: sum(all.map(({ turns }) => turns)),
+      failedTurns: sum(all.map((each) => each.failedTurns)),
+    }
   }
 
-  #untilThinking(): Promise<void> {
+  #untilThinking(name: string): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#onThinking = resolve
       void this.#supervisor.exited(name).then(() => reject(this.#stopped(name)))

@@ -55,16 +55,27 @@ export class AgoraProcesses {
   async startWorkers(
     count: number,
     args: readonly string[] = [],
-    runtimeFlags: readonly string[] = [],
+    {
+      runtimeFlags = [],
+      addresses = [],
+    }: Partial<Record<'runtimeFlags' | 'addresses', readonly string[]>> = {},
   ): Promise<void> {
     const { url } = this.#cluster
     const profiles = this.#cluster.places.length > 0 ? ['--profiles', `${url}?shards=agora.profiles`] : []
-    const started = Array.from({ length: count }, (_, i) => `worker-${i + 1}`).map((name) =>
+    const started = Array.from({ length: count }, (_, i) => `worker-${i + 1}`).map((name, i) =>
       this.#start({
         name,
         kind: 'worker',
         script: agoraScript('worker'),
-        args: ['--store', url, ...profiles, '--id', name, ...args],
+        args: [
+          '--store',
+          url,
+          ...profiles,
+          '--id',
+          name,
+          ...args,
+          ...(addresses[i] ? ['--listen', addresses[i]] : []),
+        ],
         runtimeFlags,
         onLine: (line) => {
           if (!line.startsWith('{"event":"ready"')) return
