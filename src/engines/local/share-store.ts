@@ -16,15 +16,19 @@ export interface Guests {
 export async function shareStore(store: Store, world: World, folder: string): Promise<Guests | undefined> {
   let server: Promise<OwnerServer> | undefined
   let started: OwnerServer | undefined
+  let isDraining = false
   try {
     const listener = await listenAsOwner(join(folder, storeDirectory), (socket) => {
       server ??= import('./owner-server.ts').then(
         ({ OwnerServer }) => (started = new OwnerServer(store, world)),
       )
-      server.then((each) => each.serve(socket)).catch(() => socket.close())
+      server.then((each) => (isDraining ? socket.close() : each.serve(socket))).catch(() => socket.close())
     })
     return {
-      drain: () => started?.drain(),
+      drain: () => {
+        isDraining = true
+        return started?.drain()
+      },
       close: async () => {
         await listener.close()
         await server?.then((each) => each.close()).catch(() => {})

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import * as fc from 'fast-check'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../../../test/processes/support/scratch-folder.ts'
 import { open } from '../../blocks/althing.ts'
@@ -6,7 +7,7 @@ import { refusal } from '../../core/contracts/errors.ts'
 import { lockDirectory } from '../../world/folder-lock.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { dialOwner, listenAsOwner, type MessageSocket } from '../../world/owner-socket.ts'
-import { encode, type LineAnswer, ownerProtocol, receiveItems } from './owner-protocol.ts'
+import { encode, type LineAnswer, lineOpening, ownerProtocol, receiveItems } from './owner-protocol.ts'
 import { CallLine } from './call-line.ts'
 
 afterAll(removeScratchFolders)
@@ -100,6 +101,30 @@ test('background workflows and actors run in all the processes', async () => {
   )
   const round = () => Promise.all(Array.from({ length: 40 }, (_, i) => runs[i % 2]!.run(`${i}`)))
   await expect.poll(() => round().then(() => hosts.size), { timeout: 60_000 }).toBe(2)
+})
+
+test('a malformed message ends at most its own line', async () => {
+  const { url, guests } = await sharing(2)
+  const methods = fc.constantFrom('range', 'txn', 'watch', 'close', 'line')
+  const request = fc.tuple(
+    fc.constant(1),
+    fc.constant('store'),
+    methods,
+    fc.array(fc.jsonValue()),
+    fc.jsonValue(),
+  )
+  const kind = fc.constantFrom('call', 'open', 'next', 'cancel')
+  const message = fc.oneof(fc.jsonValue(), fc.tuple(fc.nat(2), kind, fc.oneof(request, fc.jsonValue())))
+  await fc.assert(
+    fc.asyncProperty(fc.array(message, { maxLength: 4 }), async (messages) => {
+      const socket = (await dialOwner(join(url.slice('file:'.length), 'store')))!
+      void socket.send(encode(lineOpening))
+      for (const each of messages) void socket.send(encode(['item', each]))
+      await socket.messages.next()
+      await guests[0]!.store.put('a', 1)
+      socket.close()
+    }),
+  )
 })
 
 async function scriptedOwner(directory: string, serve: (socket: MessageSocket) => Promise<unknown>) {
