@@ -1,52 +1,72 @@
-// The landing page. Its example is the README's, and its problems and pages come from the guide and the index.
-import { html, raw } from 'hono/html'
-import { gettingStarted, guide, introduction } from '../scripts/docs/addresses.ts'
-import { code } from './article.ts'
-import { isExample } from './code-block.ts'
-import type { Content, Html } from './layout.ts'
-import { sectionsOf } from './markdown.ts'
-import type { Place } from './place.ts'
+// The landing page, in VitePress's home layout.
+import type { Language } from '../scripts/docs/addresses.ts'
+import { linkTo, withFrontmatter } from './pages.ts'
 
-export function landing(place: Place): Content {
-  const { text, edition } = place
-  const example = edition.library.document(introduction, 'en').tokens.find(isExample)
-  const features = text.features.map(
-    ([file, title, words]) =>
-      html`<a class="card" href="${place.rewrite('', file)}"><h2>${title}</h2><p>${words}</p></a>`,
-  )
-  const groups = edition.navigation
-    .slice(1)
-    .map(
-      ({ title, items }) =>
-        html`<div><h3>${title}</h3><p>${items.map(({ file, label }) => html`<a href="${place.linkTo(file)}">${label}</a>`)}</p></div>`,
-    )
-  const body = html`<section class="hero">
-<div>
-<h1><span>Althing</span> ${text.slogan}</h1>
-<p>${text.tagline}</p>
-<a class="button primary" href="${place.linkTo(gettingStarted)}">${text.getStarted}</a>
-<a class="button" href="${place.linkTo(guide)}">${text.guide}</a>
-</div>
-${example && html`<figure>${raw(code(place, example))}<figcaption>${text.hoverHint}</figcaption></figure>`}
-</section>
-<section class="features">${features}</section>
-<section class="band"><h2>${text.guide}</h2><p>${text.guideLead}</p>
-<div class="problems">${problems(place)}</div>
-<a class="button" href="${place.linkTo(guide)}">${text.allProblems}</a></section>
-<section class="band"><h2>${text.explore}</h2><div class="groups">${groups}</div></section>
-<footer class="colophon">${text.translated} <a href="${place.asset('licenses.txt')}">${text.licences}</a></footer>`
-  return { kind: 'landing', title: `Althing: ${text.slogan}`, body }
+const english = {
+  slogan: 'Work that survives crashes and deploys',
+  tagline:
+    'Durable workflows, AI agents, queues, actors, cron, caches and locks for TypeScript. One library, on the PostgreSQL or Redis that you already run.',
+  tutorial: 'Get started',
+  whichBlock: 'Which block do I need?',
+  example: 'A workflow that survives a kill',
+  /** By the name of the guide. */
+  features: {
+    workflows: [
+      'Durable workflows',
+      'Write a function with steps. It continues after a crash, waits for months, and rolls back when it fails.',
+    ],
+    'ai-sdk': [
+      'AI agents',
+      'Keep the AI SDK. Each model call and tool call is stored, and the answer streams to the browser.',
+    ],
+    queues: [
+      'Job queues',
+      'Retries, priorities and limits for each customer. A job can commit with your SQL.',
+    ],
+    actors: ['Actors', 'Give each user or device its own durable state and timers.'],
+    cron: ['Cron', 'Define a schedule in every process. Only one of them runs it.'],
+    cache: ['Caches', 'Serve reads from memory, and invalidate them in every process.'],
+    locks: ['Locks', 'Wait in order, and stop a stale holder with a fencing token.'],
+    testing: [
+      'A simulator for your code',
+      'Break networks, disks and clocks in an ordinary test. A seed replays the failure.',
+    ],
+  },
 }
 
-/** The first problem of each section. */
-function problems(place: Place): Html[] {
-  const document = place.edition.library.document(guide, place.edition.language)
-  return sectionsOf(document).flatMap(({ heading, entries: [entry] }) => {
-    const link = entry?.links[0]
-    if (entry === undefined || link === undefined) return []
-    const href = place.rewrite(document.file, link.href)
-    return [
-      html`<a class="card" href="${href}"><small>${heading.text}</small><p>${entry.text}</p><b>${link.text}</b></a>`,
-    ]
-  })
+const chinese: typeof english = {
+  slogan: '经得起崩溃和部署的任务',
+  tagline:
+    '面向 TypeScript 的持久化工作流、AI 智能体、队列、Actor、定时任务、缓存和锁。只需一个库，运行在你已有的 PostgreSQL 或 Redis 上。',
+  tutorial: '快速开始',
+  whichBlock: '我需要哪个构件？',
+  example: '进程被杀也能继续的工作流',
+  features: {
+    workflows: ['持久化工作流', '写一个由步骤组成的函数。它在崩溃后继续，可以等待数月，失败时回滚。'],
+    'ai-sdk': ['AI 智能体', '照常使用 AI SDK。每次模型调用和工具调用都会保存，回答流式发送到浏览器。'],
+    queues: ['作业队列', '重试、优先级和按客户的限额。作业可以随你的 SQL 一起提交。'],
+    actors: ['Actor', '让每个用户或设备拥有自己的持久状态和定时器。'],
+    cron: ['定时任务', '在每个进程中定义计划，只有一个进程运行它。'],
+    cache: ['缓存', '从内存读取，并在所有进程中失效。'],
+    locks: ['锁', '按顺序等待，用防护令牌拦住过期的持有者。'],
+    testing: ['用模拟器测试你的代码', '在普通测试里制造网络、磁盘和时钟故障。用种子即可重放失败。'],
+  },
+}
+
+export function landingPage(language: Language, example: string): string {
+  const text = language === 'en' ? english : chinese
+  const actions = [
+    { text: text.tutorial, link: linkTo('docs/start/tutorial.md', language) },
+    { text: text.whichBlock, link: linkTo('docs/start/which-block.md', language), theme: 'alt' },
+  ]
+  const features = Object.entries(text.features).map(([guide, [title, details]]) => ({
+    title,
+    details,
+    link: linkTo(`docs/guides/${guide}.md`, language),
+  }))
+  const hero = { name: 'Althing', text: text.slogan, tagline: text.tagline, image: '/icon.svg', actions }
+  return withFrontmatter(
+    { layout: 'home', title: text.slogan, search: false, hero, features },
+    `## ${text.example}\n\n\`\`\`ts\n${example}\`\`\`\n`,
+  )
 }

@@ -1,8 +1,8 @@
 // The command behind `npm run site`.
 import path from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
+import { preview } from 'vite'
 import { buildSite } from './build.ts'
-import { serveSite } from './serve.ts'
 
 function portOf(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= 65_535) return Number(text)
@@ -10,21 +10,30 @@ function portOf(text: string): number {
 }
 
 /** Answers with the exit code. */
-export async function main(root: string, args: readonly string[]): Promise<number> {
+export async function main(args: readonly string[]): Promise<number> {
   const { serve, port } = new Command('npm run site --')
     .description('Builds the documentation site into dist/site.')
     .option('--serve', 'then serve it to this machine, until Ctrl-C')
     .option('--port <port>', 'the port to serve it on; 0 takes a free one', portOf, 7490)
     .parse(args, { from: 'user' })
     .opts<{ serve?: true; port: number }>()
-  const folder = path.join(root, 'dist', 'site')
+  const root = path.dirname(import.meta.dirname)
+  const outDir = path.join(root, 'dist', 'site')
   console.log('Building the site…')
-  const { pages, examples, problems } = await buildSite(root, folder)
+  const problems = await buildSite(root, outDir)
   for (const problem of problems) console.error(problem)
-  console.log(`Wrote ${pages} pages with ${examples} examples. Open ${path.join(folder, 'index.html')}`)
-  if (serve === undefined) return problems.length === 0 ? 0 : 1
+  if (problems.length > 0) return 1
+  console.log(`Wrote ${outDir}`)
+  if (serve === undefined) return 0
   try {
-    console.log(`Serving ${(await serveSite(folder, port)).url}`)
+    // VitePress's own server would listen on every interface.
+    const server = await preview({
+      configFile: false,
+      appType: 'mpa',
+      build: { outDir },
+      preview: { host: '127.0.0.1', port, strictPort: true },
+    })
+    console.log(`Serving ${server.resolvedUrls?.local[0]}`)
     return 0
   } catch (error) {
     console.error(`Cannot serve on port ${port}. Choose another with --port. ${(error as Error).message}`)

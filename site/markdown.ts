@@ -1,97 +1,92 @@
-// Reads a page as the repository's host shows it. HTML in a page stays text, and only comments are hidden.
-import MarkdownIt, { type StateBlock, type Token } from 'markdown-it'
+// Makes VitePress read a page as GitHub does, so that the manual needs no escaping.
+import type { MarkdownOptions, MarkdownRenderer } from 'vitepress'
 
-export interface Heading {
-  readonly level: number
-  readonly text: string
-  readonly id: string
-  /** In a translation, links may name the English anchor (`id`) or this one. */
-  readonly ownId: string
+/** What the plugins know of a page. `Pages` writes the frontmatter. */
+interface PageEnv {
+  readonly relativePath?: string
+  readonly isForSearch?: boolean
+  readonly frontmatter?: { readonly textLanguage?: string; readonly anchors?: readonly string[] }
 }
 
-export interface Document {
-  readonly file: string
-  readonly title: string
-  readonly tokens: Token[]
-  readonly headings: readonly Heading[]
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
+    .trim()
+    .replaceAll(/\s/g, '-')
 }
 
-export const markdown = new MarkdownIt()
-markdown.block.ruler.before('table', 'comment', skipComment, { alt: ['paragraph', 'blockquote'] })
-
-function skipComment(state: StateBlock, line: number, _end: number, isProbe: boolean): boolean {
-  if (!/^<!--.*-->\s*$/.test(state.src.slice(state.bMarks[line], state.eMarks[line]))) return false
-  if (!isProbe) state.line = line + 1
-  return true
+export const markdownOptions: MarkdownOptions = {
+  html: false,
+  attrs: false,
+  emoji: false,
+  snippet: false,
+  toc: false,
+  eagerFrontmatterInterpolation: false,
+  anchor: { slugify: anchorOf },
+  languageAlias: { conf: 'ini' },
+  // Highlighting is slow, and most code is shown in both languages.
+  shikiSetup(shiki) {
+    const highlight = shiki.codeToHtml.bind(shiki)
+    const known = new Map<string, string>()
+    shiki.codeToHtml = (code, options) =>
+      known.getOrInsertComputed(`${options.lang}\n${code}`, () => highlight(code, options))
+  },
+  config: (md) => void md.use(plainText).use(sharedAnchors).use(codeBlocks),
 }
 
-/** A translation takes the anchors of its original, so a link leads to the same section in each language. */
-export function parse(file: string, text: string, original?: Document): Document {
-  const tokens = markdown.parse(text, {})
-  const own = headingsOf(tokens)
-  const twins = original?.headings.length === own.length ? original.headings : own
-  const headings = own.map((heading, index) => ({ ...heading, id: twins[index]?.id ?? heading.id }))
-  return { file, tokens, headings, title: headings[0]?.text ?? file }
-}
-
-export function textOf(tokens: readonly Token[] | null | undefined): string {
-  return (tokens ?? []).map((token) => (token.type.endsWith('break') ? ' ' : token.content)).join('')
-}
-
-function headingsOf(tokens: readonly Token[]): Heading[] {
-  const uses = new Map<string, number>()
-  return tokens.flatMap((token, index) => {
-    if (token.type !== 'heading_open') return []
-    const text = textOf(tokens[index + 1]?.children)
-    const anchor = text
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
-      .trim()
-      .replaceAll(/\s/g, '-')
-    const before = uses.get(anchor) ?? 0
-    uses.set(anchor, before + 1)
-    const id = before === 0 ? anchor : `${anchor}-${before}`
-    return [{ level: Number(token.tag.slice(1)), text, id, ownId: id }]
+/** Keeps Vue from evaluating `{{ }}`. */
+function plainText(md: MarkdownRenderer): void {
+  md.core.ruler.push('plain_text', ({ tokens, env, Token }) => {
+    if (tokens[0]?.type === 'inline') return
+    const opening = new Token('text_open', 'div', 1)
+    opening.attrSet('v-pre', '')
+    const language = (env as PageEnv).frontmatter?.textLanguage
+    if (language !== undefined) opening.attrSet('lang', language)
+    tokens.unshift(opening)
+    tokens.push(new Token('text_close', 'div', -1))
   })
 }
 
-export interface Link {
-  readonly text: string
-  readonly href: string
+/** A translation takes the anchors of its original, so the language switch keeps the section. Its own anchors work too. */
+function sharedAnchors(md: MarkdownRenderer): void {
+  md.core.ruler.before('anchor', 'shared_anchors', ({ tokens, env, Token }) => {
+    const anchors = [...((env as PageEnv).frontmatter?.anchors ?? [])]
+    for (const [index, token] of tokens.entries()) {
+      const anchor = token.type === 'heading_open' ? anchors.shift() : undefined
+      if (anchor === undefined) continue
+      token.attrSet('id', anchor)
+      const words = tokens[index + 1]?.children ?? []
+      const own = anchorOf(words.map(({ content }) => content).join(''))
+      if (own !== anchor)
+        words.unshift(
+          Object.assign(new Token('html_inline', '', 0), { content: `<span id="${own}"></span>` }),
+        )
+    }
+  })
 }
 
-/** A row of a table or an item of a list that has links. */
-export interface Entry {
-  /** Of the first cell. */
-  readonly text: string
-  readonly links: readonly Link[]
-}
-
-export interface Section {
-  readonly heading: Heading
-  readonly entries: Entry[]
-}
-
-export function sectionsOf({ tokens, headings }: Document): Section[] {
-  const sections: Section[] = []
-  let cells: Token[] | undefined
-  for (const token of tokens) {
-    const heading = token.type === 'heading_open' ? headings[sections.length] : undefined
-    if (heading !== undefined) sections.push({ heading, entries: [] })
-    if (token.type === 'tr_open' || token.type === 'list_item_open') cells = []
-    if (token.type === 'inline') cells?.push(token)
-    if (token.type !== 'tr_close' && token.type !== 'list_item_close') continue
-    const links = (cells ?? []).flatMap((cell) => linksIn(cell.children ?? []))
-    if (links.length > 0) sections.at(-1)?.entries.push({ text: textOf(cells?.[0]?.children), links })
-    cells = undefined
+/** Styles indented code like fenced code, and leaves diagrams to the theme. */
+function codeBlocks(md: MarkdownRenderer): void {
+  const fence = md.renderer.rules.fence as NonNullable<typeof md.renderer.rules.fence>
+  md.renderer.rules.code_block = md.renderer.rules.fence = (tokens, index, options, env, renderer) => {
+    const token = tokens[index] as (typeof tokens)[number]
+    const { isForSearch, relativePath } = env as PageEnv
+    const code = md.utils.escapeHtml(token.content)
+    if (token.info === 'mermaid')
+      return isForSearch ? '' : `<figure data-diagram="${code}"><pre>${code}</pre></figure>`
+    if (isForSearch) return code
+    // Colours for the API's thousands of declarations would slow the build.
+    token.info = relativePath?.startsWith('reference/api/') ? '' : token.info || languageOf(token.content)
+    return fence(tokens, index, options, env, renderer)
   }
-  return sections
 }
 
-function linksIn(tokens: readonly Token[]): Link[] {
-  return tokens.flatMap((token, start) => {
-    if (token.type !== 'link_open') return []
-    const end = tokens.findIndex(({ type }, index) => index > start && type === 'link_close')
-    return [{ text: textOf(tokens.slice(start, end)), href: String(token.attrGet('href')) }]
-  })
+/** Indented code names no language. Its first word gives it away, and output gets no colours. */
+function languageOf(code: string): string {
+  if (/^(await|const|import|export (const|default|function)|for (await )?\(|althing\.)/.test(code))
+    return 'ts'
+  return /^(npx|npm|node|althing|curl|etcdctl|export|openssl|docker|helm|kubectl|sudo|cd) /.test(code)
+    ? 'sh'
+    : ''
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { isNpmsClone, unlinkOmitted, withoutOmittedLinks } from '../scripts/docs/omitted-links.mjs'
-import { filesForAssistants, llmsFile } from '../site/llms-text.ts'
+import { filesForAssistants, llmsFile } from '../scripts/docs/llms-text.ts'
 import { Repository } from '../scripts/docs/repository.ts'
 import { root } from './architecture/source-tree.ts'
 
@@ -44,8 +44,7 @@ test('the pages of a package from a git address link only to its own files', () 
     'deploy',
     'apps/starter',
   ]
-  const filter = (file: string) =>
-    !/docs.(design|internals|zh-CN|reference.options)|\.test\.ts$/.test(file)
+  const filter = (file: string) => !/docs.(design|internals|zh-CN|reference.options)|\.test\.ts$/.test(file)
   for (const file of shipped)
     cpSync(path.join(root, file), path.join(folder, file), { recursive: true, filter })
   const dead = () =>

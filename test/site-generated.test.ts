@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { expect, test } from 'vitest'
-import { llmsFile, llmsText } from '../site/llms-text.ts'
+import { llmsFile, llmsText } from '../scripts/docs/llms-text.ts'
 import { referencePages, regenerated } from '../scripts/docs/reference/references.ts'
 import { Repository } from '../scripts/docs/repository.ts'
 import { root } from './architecture/source-tree.ts'

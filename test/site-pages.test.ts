@@ -1,17 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Language } from '../scripts/docs/addresses.ts'
-import { contentOf } from '../site/content.ts'
-import { hoversOfExcerpt } from '../scripts/docs/excerpt.ts'
-import { layout } from '../site/layout.ts'
-import { Library } from '../site/library.ts'
-import { navigationOf } from '../site/navigation.ts'
-import { PassageIndex } from '../site/passage-index.ts'
-import { passagesOf } from '../site/passages.ts'
-import { Place } from '../site/place.ts'
+import { navigationOf } from '../scripts/docs/navigation.ts'
 import { Repository } from '../scripts/docs/repository.ts'
+import { markdownOptions } from '../site/markdown.ts'
+import { Pages } from '../site/pages.ts'
 import { readText } from './architecture/source-tree.ts'
 
 const always = {
@@ -23,65 +17,93 @@ const always = {
   'docs/b.md': '# B',
 }
 
-function siteOf(files: Readonly<Record<string, string>>, language: Language = 'en') {
-  const folder = mkdtempSync(path.join(tmpdir(), 'althing-pages-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const root = path.join(folder, 'repository')
+function repositoryOf(files: Readonly<Record<string, string>>): Repository {
+  const folder = mkdtempDisposableSync(path.join(tmpdir(), 'althing-pages-'))
+  onTestFinished(() => folder.remove())
+  const root = path.join(folder.path, 'repository')
   for (const [file, text] of Object.entries({ ...always, ...files })) {
     mkdirSync(path.dirname(path.join(root, file)), { recursive: true })
     writeFileSync(path.join(root, file), text)
   }
-  const library = new Library(new Repository(root))
-  const edition = { language, library, examples: new Map(), navigation: navigationOf(library, language) }
-  const page = (file: string) => layout(new Place(edition, file), contentOf(new Place(edition, file)))
-  return { edition, library, page }
+  return new Repository(root)
 }
 
-test('text stays text, in titles, sentences, tables, code and sources', () => {
-  const odd = '<T> {{ x }} <script>alert(1)</script> $& &amp'
-  const { page } = siteOf({
-    'docs/a.md': `# ${odd}\n\n${odd}\n\n| a |\n| - |\n| ${odd} |\n<!-- hidden -->\n\n\`\`\`text\n${odd}\n\`\`\`\n\n![](//other.example/a.png)`,
+const pagesOf = (files: Readonly<Record<string, string>>) => new Pages(repositoryOf(files))
+
+/** As in a build: VitePress makes a Vue template of the page. Code gets no colours, which are slow to load. */
+async function htmlOf(pages: Pages, address: string): Promise<string> {
+  // Only the long tests load these packages.
+  const { createMarkdownRenderer } = await import('vitepress')
+  const { createSSRApp } = await import('vue')
+  const { renderToString } = await import('vue/server-renderer')
+  const md = await createMarkdownRenderer(tmpdir(), { ...markdownOptions, highlight: () => '' })
+  return renderToString(createSSRApp({ template: await md.renderAsync(pages.texts.get(address) ?? '') }))
+}
+
+test('text stays text, in titles, sentences, tables, code and sources', { tags: 'long' }, async () => {
+  const odd = '<T> {{ x }} <script>alert(1)</script> $& :100: {.y}'
+  const pages = pagesOf({
+    'docs/a.md': `# A\n\n${odd}\n\n| a |\n| - |\n| ${odd} |\n<!-- hidden -->\n\n    ${odd}\n\n[x](../odd.ts)`,
+    'docs/b.md': `# ${odd}`,
     'odd.ts': odd,
   })
-  const shown = '&lt;T&gt; {{ x }} &lt;script&gt;alert(1)&lt;/script&gt; $&amp; &amp;amp'
-  expect(page('docs/a.md').split(shown)).toHaveLength(6)
-  expect(page('docs/a.md')).not.toMatch(/hidden --|src="\/\//)
-  expect(page('odd.ts')).toContain(shown)
+  const shown = '&lt;T&gt; {{ x }} &lt;script&gt;alert(1)&lt;/script&gt; $&amp; :100: {.y}'
+  expect((await htmlOf(pages, 'a.md')).split(shown)).toHaveLength(4)
+  expect(await htmlOf(pages, 'a.md')).not.toContain('hidden')
+  expect(await htmlOf(pages, 'b.md')).toContain(`>${shown}`)
+  expect(await htmlOf(pages, 'repository/odd.ts.md')).toContain(shown)
 })
 
 test('a link to a file that is missing, not committed or outside the repository is a problem', () => {
   const links = ['gone.md', '../../outside.txt', '../data/token', '../node_modules/a/index.js', '100%.md']
-  const { page, library } = siteOf({
-    'docs/a.md': links.map((link) => `[x](${link})`).join(' '),
+  const image = 'https://other.example/a.png'
+  const { problems } = pagesOf({
+    'docs/a.md': `${links.map((link) => `[x](${link})`).join(' ')} ![](${image})`,
     '../outside.txt': '',
     'data/token': '',
     'node_modules/a/index.js': '',
   })
-  page('docs/a.md')
-  expect([...library.problems]).toEqual(
-    links.map((link) => `docs/a.md: the link ${encodeURI(link)} leads to no file of the repository`),
+  expect([...problems]).toEqual(
+    [...links, image].map((link) => `docs/a.md: the link ${link} leads to no file of the repository`),
   )
 })
 
-test('a translation has the anchors of both languages, and its links stay in Chinese', () => {
-  const { page } = siteOf(
-    {
-      'docs/a.md': '# A\n\n## Limits\n\n## Limits',
-      'docs/zh-CN/a.md':
-        '# 甲\n\n## 限制\n\n## 上限\n\n[乙](b.md) [乙](../b.md#b) [基准](../../bench/README.md)',
-    },
-    'zh-CN',
+test('links lead to sources, folders, index pages and images', () => {
+  const { texts, images } = pagesOf({
+    'docs/a.md': '[a](../src) [b](../bench) [c][index] ![d](a.png) `[e](gone)`\n\n[index]: README.md#start',
+    'docs/a.png': '',
+    'src/.hidden': '',
+    'src/[id]/route.ts': '',
+  })
+  expect(texts.get('a.md')?.trim()).toBe(
+    '[a](./repository/src/index.md) [b](./repository/bench/index.md) [c][index] ![d](./repository/docs/a.png) `[e](gone)`\n\n[index]: ./contents.md#start',
   )
-  expect(page('docs/a.md')).toContain('<h2 id="limits-1"><span id="上限">')
-  expect(page('docs/a.md')).toContain(
-    '<a href="b.html">乙</a> <a href="b.html#b">乙</a> <a href="repository/bench/index.html">',
+  expect(texts.get('repository/src/index.md')).toContain(
+    '- [`.hidden`](./_hidden.md)\n- [`[id]/`](./_id_/index.md)',
   )
-  expect(page('docs/b.md')).toContain('还没有中文翻译')
+  expect(texts.has('repository/src/_id_/route.ts.md')).toBe(true)
+  expect([...images]).toEqual([['repository/docs/a.png', 'docs/a.png']])
+})
+
+test('a translation has the anchors of both languages, and its links stay in Chinese', {
+  tags: 'long',
+}, async () => {
+  const pages = pagesOf({
+    'docs/a.md': '# A\n\n## Limits\n\n## Limits',
+    'docs/zh-CN/a.md':
+      '# 甲\n\n## 限制\n\n## 上限\n\n[乙](../b.md#b) [基准](../../bench/README.md) [原文](../a.md)',
+  })
+  const html = await htmlOf(pages, 'zh-CN/a.md')
+  expect(html).toMatch(/<h2 id="limits-1"[^>]*><span id="上限">/)
+  expect(html).toContain(
+    '<a href="./b.html#b">乙</a> <a href="./../repository/bench/">基准</a> <a href="./../a.html">',
+  )
+  expect(await htmlOf(pages, 'zh-CN/b.md')).toMatch(/lang="en"[^]*还没有中文翻译[^]*<h1 id="b"/)
 })
 
 test('the Chinese sidebar lists the pages that the Chinese index lacks', () => {
-  const { edition } = siteOf({ 'docs/zh-CN/README.md': '# 目录\n\n## 构件\n\n- [第一](a.md)' }, 'zh-CN')
-  expect(edition.navigation[1]).toEqual({
+  const repository = repositoryOf({ 'docs/zh-CN/README.md': '# 目录\n\n## 构件\n\n- [第一](../a.md)' })
+  expect(navigationOf(repository, 'zh-CN')[1]).toEqual({
     title: '构件',
     items: [
       { file: 'docs/a.md', label: '第一' },
@@ -90,66 +112,8 @@ test('the Chinese sidebar lists the pages that the Chinese index lacks', () => {
   })
 })
 
-test('the search finds Chinese words within a sentence, beginnings of words, and misspelt ones', async () => {
-  const { edition } = siteOf({
-    'docs/a.md': '# A\n\n持有者用ttl续约，否则锁会过期。',
-    'docs/b.md': '# B\n\n过程和期限 semaphore',
-  })
-  const index = await PassageIndex.of(passagesOf(edition))
-  const found = (query: string) => index.search(query).map(({ address }) => address)
-  for (const query of ['过期', '锁', '持有者', 'ttl续约']) expect(found(query), query).toEqual(['a.html'])
-  for (const query of ['sema', 'semaphroe']) expect(found(query), query).toEqual(['b.html'])
-  for (const query of ['', '(*', '没有']) expect(found(query), query).toEqual([])
-})
-
 test('"Which block do I need?" names every block of the index', () => {
   const blocks = readText('docs/README.md').match(/guides\/[\w-]+\.md/g) ?? []
   expect(blocks.length).toBeGreaterThan(30)
   expect(blocks.filter((page) => !readText('docs/start/which-block.md').includes(`](../${page}`))).toEqual([])
-})
-
-test("a guide's task ranks above reference entries, in any form of its words", async () => {
-  const { edition } = siteOf({
-    'docs/guides/queues.md': '# Queues\n\n## Retry a failed job with backoff\n\nSet attempts.',
-    'docs/reference/jobs.md':
-      '# Failed jobs\n\n## Retry failed job\n\nRetry a failed job. Retry failed jobs.',
-  })
-  const index = await PassageIndex.of(passagesOf(edition))
-  for (const query of ['retry failed job', 'how do I retry failing jobs', 'job retries'])
-    expect(
-      index.search(query).map(({ page }) => page),
-      query,
-    ).toEqual(['Queues', 'Failed jobs'])
-})
-
-test('images of the repository are shown, and any other is a problem', () => {
-  const { page, library } = siteOf({
-    'docs/a.md': '![A "chart"](a.png) ![](../../b.png)',
-    'docs/a.png': '',
-    '../b.png': '',
-  })
-  expect(page('docs/a.md')).toContain('<img src="assets/docs/a.png" alt="A &quot;chart&quot;">')
-  expect([...library.images]).toEqual(['docs/a.png'])
-  expect([...library.problems]).toEqual(['docs/a.md: ../../b.png is no image of the repository'])
-})
-
-test('an excerpt has the types of its own lines, whatever their indentation', () => {
-  const whole = 'before(() => {\n  first()\n\n    second()\n})\nafter()\n'
-  const excerpt = 'first()\n\n  second()\n'
-  const hovers = [...whole.matchAll(/\w+/g)].map(({ 0: signature, index: start }) => ({
-    start,
-    end: start + signature.length,
-    signature,
-    documentation: '',
-    kind: 'call' as const,
-  }))
-  expect(
-    hoversOfExcerpt(whole, excerpt, hovers).map(({ start, end, signature }) => [
-      excerpt.slice(start, end),
-      signature,
-    ]),
-  ).toEqual([
-    ['first', 'first'],
-    ['second', 'second'],
-  ])
 })

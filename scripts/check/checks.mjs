@@ -23,7 +23,7 @@ export const checks = [
     name: 'types',
     hint: 'npx tsc --noEmit -p .',
     // What runs in the browser has projects of its own. They check most sources again, which doubles the time.
-    run: () => checkTypes(['.', 'console', 'scripts/check/tsconfig.dom.json', 'site/client']),
+    run: () => checkTypes(['.', 'console', 'scripts/check/tsconfig.dom.json']),
     runQuickly: () => checkTypes(['.']),
   },
   {

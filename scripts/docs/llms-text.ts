@@ -1,16 +1,15 @@
 // llms.txt, the manual's index for coding assistants. It has the starter's rules, and the first sentence of each page that the package ships.
-import { isPacked, withoutOmittedLinks } from '../scripts/docs/omitted-links.mjs'
-import { contents, introduction } from '../scripts/docs/addresses.ts'
-import { Library } from './library.ts'
+import { isPacked, withoutOmittedLinks } from './omitted-links.mjs'
+import { contents, introduction } from './addresses.ts'
 import { navigationOf } from './navigation.ts'
-import type { Repository } from '../scripts/docs/repository.ts'
+import type { Repository } from './repository.ts'
 
 export const llmsFile = 'llms.txt'
 const rulesFile = 'apps/starter/AGENTS.md'
 
 export function llmsText(repository: Repository): string {
   const isShipped = shippedBy(repository)
-  const sections = navigationOf(new Library(repository), 'en').map(({ title, items }) => {
+  const sections = navigationOf(repository, 'en').map(({ title, items }) => {
     const lines = items
       .filter(({ file }) => isShipped(file) && file !== contents)
       .map(({ file, label }) => [`- [${label}](${file})`, ...summaryOf(repository.read(file))].join(': '))
