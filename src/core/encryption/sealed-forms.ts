@@ -18,9 +18,6 @@ export const maxSummaryBytes = 0xffff
 /** Exactly what sealing with this key adds to bytes without a summary: the head, and a box's salt, nonce and tag. */
 export const sealingBytesOf = (keyId: string): number => bytesMark.length + 3 + keyId.length + 40
 
-/** The length of the sealed text, at most, for a text with this many bytes. */
-export const sealedTextLength = (bytes: number): number => Math.ceil(bytes / 3) * 4 + sealingBytes + 4
-
 export interface SealedParts {
   readonly keyId: string
   readonly head: Uint8Array | string
