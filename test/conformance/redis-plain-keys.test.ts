@@ -70,6 +70,33 @@ function randomWrite(random: SeededRandom, model: PlainModel): PlainStep[] {
 }
 
 describe.skipIf(redisUnavailable() !== undefined)('plain keys on Redis', () => {
+  test('a lone read is one GET, and a burst shares MGETs', async () => {
+    const { server, keys } = await started()
+    const calls = async (command: string) =>
+      Number(
+        new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(
+          String(await server.command('info', 'commandstats')),
+        )?.[1] ?? 0,
+      )
+    // The store's own upkeep may use the connection, and a read then goes in a batch.
+    const commandsOf = async (reads: number) => {
+      await server.command('config', 'resetstat')
+      await Promise.all(Array.from({ length: reads }, (_, i) => keys.get(0, `${i}`)))
+      return [await calls('get'), await calls('mget')]
+    }
+    await expect.poll(() => commandsOf(1)).toEqual([1, 0])
+    await expect.poll(() => commandsOf(65)).toEqual([1, 2])
+  })
+
+  test('a read does not overtake the write before it', async () => {
+    const { keys } = await started()
+    await keys.write(0, [{ op: 'delete', key: 'k' }])
+    await keys.get(0, 'k')
+    const writing = keys.write(0, [{ op: 'put', key: 'k', value: 'new', ttlMs: hourMs }])
+    expect((await keys.get(0, 'k'))?.value).toBe('new')
+    await writing
+  })
+
   test("answer random calls as the simulator's model does", async () => {
     const { server, keys } = await started()
     const random = new SeededRandom(1)

@@ -84,6 +84,7 @@ export class Flight<Value> {
   readonly result: Promise<Fetched<Value>>
   readonly #parts: FlightParts<Value>
   readonly #request: FlightRequest<Value>
+  readonly #canLoad: boolean
   readonly #loads: AdmissionQueue | undefined
   readonly #stopped = new LazySignal()
   readonly #startedMs: number
@@ -115,10 +116,10 @@ export class Flight<Value> {
     this.#loads = loads
     this.#parts = parts
     this.#request = request
+    this.#canLoad = request.load !== undefined
     this.isRefresh = request.isRefresh
     this.#startedMs = this.#nowMs()
     this.result = this.#run()
-    this.result.catch(() => {})
   }
 
   /** Whether a new caller may join: the flight must be current, and able to load if the caller can. */
@@ -132,14 +133,12 @@ export class Flight<Value> {
   }
 
   /** Waits for the result until the signal fires. The load is aborted when its last caller has left. */
-  async join(signal: AbortSignal | undefined): Promise<Fetched<Value>> {
+  join(signal: AbortSignal | undefined): Promise<Fetched<Value>> {
     this.#callerCount++
-    try {
-      return await untilAborted(this.result, signal)
-    } finally {
-      this.#callerCount--
-      if (this.#callerCount === 0 && signal?.aborted === true) this.#stopped.abort(undefined)
-    }
+    if (signal === undefined) return this.result
+    return untilAborted(this.result, signal).finally(() => {
+      if (--this.#callerCount === 0 && signal.aborted) this.#stopped.abort(undefined)
+    })
   }
 
   /** Fails the flight's callers, and frees the key without waiting for the load. */
@@ -163,10 +162,6 @@ export class Flight<Value> {
   doubt(): void {
     this.#isOutdated = true
     this.#isDoubtful = true
-  }
-
-  get #canLoad(): boolean {
-    return this.#request.load !== undefined
   }
 
   async #run(): Promise<Fetched<Value>> {

@@ -13,7 +13,7 @@ export class Flights<Value> {
   readonly #parts: FlightParts<Value>
   readonly #loads: AdmissionQueue | undefined
   readonly #overdue = new Set<string>()
-  readonly #byKey = new Map<string, Set<Flight<Value>>>()
+  readonly #byKey = new Map<string, readonly Flight<Value>[]>()
 
   constructor(parts: FlightParts<Value>) {
     this.#parts = parts
@@ -22,12 +22,12 @@ export class Flights<Value> {
       this.#loads = new AdmissionQueue(parts.world, { place: `cache ${parts.name}`, concurrency })
   }
 
-  of(key: string): Iterable<Flight<Value>> {
+  of(key: string): readonly Flight<Value>[] {
     return this.#byKey.get(key) ?? []
   }
 
   all(): readonly Flight<Value>[] {
-    return [...this.#byKey.values()].flatMap((flights) => [...flights])
+    return [...this.#byKey.values()].flat()
   }
 
   /** Returns a flight that the caller can join, and starts one if needed. */
@@ -51,11 +51,11 @@ export class Flights<Value> {
   #start(request: FlightRequest<Value>): Flight<Value> {
     const { key } = request
     const flight = withoutDeadline(() => new Flight(this.#parts, request, this.#loads, this.#overdue))
-    const flights = this.#byKey.get(key) ?? new Set()
-    this.#byKey.set(key, flights.add(flight))
+    this.#byKey.set(key, [...this.of(key), flight])
     const leave = (): void => {
-      flights.delete(flight)
-      if (flights.size === 0) this.#byKey.delete(key)
+      const others = this.of(key).filter((each) => each !== flight)
+      if (others.length === 0) this.#byKey.delete(key)
+      else this.#byKey.set(key, others)
     }
     flight.result.then(leave, leave)
     return flight

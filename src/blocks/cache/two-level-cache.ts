@@ -381,14 +381,14 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   async #fetched(
     key: string,
     load: Load<Value | undefined> | undefined,
-    { signal, timeout, ...options }: SetOptions,
+    options: SetOptions,
   ): Promise<Value | undefined> {
     if (this.#settings.mayExist?.(key) === false) {
       this.#counts.misses++
       return undefined
     }
-    const fetched = await this.#withCallLimits({ signal, timeout }, (call) =>
-      this.#flights.for(key, load, keptAs({}, options)).join(call.signal),
+    const fetched = await withTimeout(this.#parts.world, options, (signal) =>
+      this.#flights.for(key, load, keptAs({}, options)).join(signal),
     )
     this.#counts[fetched.from === 'shared' ? 'sharedHits' : 'misses']++
     if (fetched.isStale === true) this.#counts.staleHits++

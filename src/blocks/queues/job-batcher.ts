@@ -184,7 +184,8 @@ export class JobBatcher {
 
   #answerClaims(claiming: readonly Claimer[], replies: readonly JobStepReply[]): void {
     // Workers of one process take turns at claiming first.
-    if (claiming[0] !== undefined && this.claimers.delete(claiming[0])) this.claimers.add(claiming[0])
+    const [first] = claiming
+    if (first !== undefined && this.claimers.size > 1 && this.claimers.delete(first)) this.claimers.add(first)
     for (const [i, reply] of replies.entries()) {
       if (reply.refused === 'error') claiming[i]?.claimFailed(reply.error)
       if (reply.refused !== undefined) continue

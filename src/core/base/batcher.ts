@@ -62,15 +62,15 @@ export class Batcher<Item> {
   }
 
   schedule(): void {
-    if (this.#isDue || !this.#mayStart) return
+    if (this.#isDue || !this.#mayStart()) return
     this.#isDue = true
     this.#options.defer(() => {
       this.#isDue = false
-      while (this.#mayStart) void this.#run(this.#freeLanes.pop() as number)
+      while (this.#mayStart()) void this.#run(this.#freeLanes.pop() as number)
     })
   }
 
-  get #mayStart(): boolean {
+  #mayStart(): boolean {
     const free = this.#freeLanes.length
     return free > 0 && this.length > 0 && this.#options.isHeld?.(this.#options.lanes - free) !== true
   }

@@ -17,7 +17,12 @@ type Answer = readonly string[]
 /** What becomes of the attempts, in their order: each waits for its connection, sends, and then answers. */
 type Fate = (send: () => Call, attempt: Attempt) => Promise<Answer>
 
-function queueOf(world: World, fates: Fate[], sizes = {}): BatchQueue<string, string, Call, Answer> {
+function queueOf(
+  world: World,
+  fates: Fate[],
+  sizes = {},
+  batches = upperCase,
+): BatchQueue<string, string, Call, Answer> {
   const connection: ServerConnection<Call, Answer> = {
     name: 'scripted',
     run: (compose, attempt) => {
@@ -29,7 +34,7 @@ function queueOf(world: World, fates: Fate[], sizes = {}): BatchQueue<string, st
     listen: () => () => undefined,
     close: () => Promise.resolve(),
   }
-  return new BatchQueue(new Calls(world, connection, 1_000), upperCase, {
+  return new BatchQueue(new Calls(world, connection, 1_000), batches, {
     isMutation: true,
     maxSent: 1,
     requestsMax: 3,
@@ -56,6 +61,31 @@ async function inWorld(
   })
   await simulation.runUntil(() => isDone, { limitMs: 60_000 })
 }
+
+describe('a lone read', () => {
+  const inBatch: Fate = async (send) => answered(send())
+  const reading = (world: World, fates: Fate[], readAlone: () => Promise<string>) =>
+    queueOf(world, fates, { isMutation: false }, { ...upperCase, readAlone })
+
+  test('needs no batch, and is repeated in one if it fails', () =>
+    inWorld(async (world) => {
+      expect(await reading(world, [], async () => 'alone').submit('a', {})).toBe('alone')
+      const failing = reading(world, [inBatch], () => Promise.reject(new Error('lost')))
+      expect(await failing.submit('a', {})).toBe('A')
+    }))
+
+  test('is not repeated after its timeout, or once the queue has closed', () =>
+    inWorld(async (world, sleep) => {
+      const fates = [inBatch]
+      const queue = reading(world, fates, () => sleep(50).then(() => Promise.reject(new Error('lost'))))
+      await expect(queue.submit('a', { timeoutMs: 10 })).rejects.toMatchObject({ code: 'timeout' })
+      await sleep(100)
+      const inFlight = queue.submit('b', {})
+      queue.close()
+      await expect(inFlight).rejects.toMatchObject({ code: 'closed' })
+      expect(fates).toHaveLength(1)
+    }))
+})
 
 describe('requests that are gathered', () => {
   test('are halved above a size, so that callers and server work at the same time', () =>

@@ -62,7 +62,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   readonly #calls: Calls<Call, Answer>
   readonly #batches: Batches<Request, Reply, Call, Answer>
   readonly #options: BatchQueueOptions
-  readonly #sent = new Set<Batch<Request, Reply>>()
+  #sent: readonly Batch<Request, Reply>[] = []
   readonly #waiting: Batcher<Waiting<Request, Reply>>
   readonly #bursts: BurstTracker
   #number = 0
@@ -84,7 +84,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
       bytesMax: maxBatchBytes,
       bytesOf: ({ bytes }) => bytes,
       maxCount: ({ length }) => Math.min(requestsMax, Math.max(halvesAbove, Math.ceil(length / 2))),
-      defer: (start) => queueMicrotask(start),
+      // A promise costs less than `queueMicrotask`, which creates an async resource.
+      defer: (start) => void Promise.resolve().then(start),
       run: (entries) => this.#sendNew(entries),
     })
   }
@@ -109,18 +110,35 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     }
     return withDeadline<Reply>(this.#calls.world, options, bound, (settle) => {
       entry = { request, bytes, settle, isOver: false, batch: undefined }
-      this.#waiting.add(entry)
+      this.#enqueue(entry)
     })
+  }
+
+  /** Whether no request waits for a batch, or is in one. */
+  get isIdle(): boolean {
+    return this.#waiting.length + this.#sent.length === 0
   }
 
   close(): void {
     this.#isClosed = true
-    const entries = [...this.#waiting.clear(), ...[...this.#sent].flatMap((batch) => batch.entries)]
+    const entries = [...this.#waiting.clear(), ...this.#sent.flatMap((batch) => batch.entries)]
     for (const entry of entries) {
       const outcome = this.#outcomeOf(entry)
       settleWith(entry, () => entry.settle.reject(closedError(outcome)))
     }
     for (const batch of this.#sent) giveUp(batch)
+  }
+
+  #enqueue(entry: Waiting<Request, Reply>): void {
+    const reply = this.isIdle ? this.#batches.readAlone?.(entry.request) : undefined
+    if (reply === undefined) return this.#waiting.add(entry)
+    reply.then(
+      (value) => settleWith(entry, () => entry.settle.resolve(value)),
+      () => {
+        if (this.#isClosed) settleWith(entry, () => entry.settle.reject(closedError()))
+        else if (!entry.isOver) this.#waiting.add(entry)
+      },
+    )
   }
 
   async #sendNew(entries: readonly Waiting<Request, Reply>[]): Promise<void> {
@@ -132,9 +150,9 @@ export class BatchQueue<Request, Reply, Call, Answer> {
       wait: undefined,
     }
     for (const entry of entries) entry.batch = batch
-    this.#sent.add(batch)
+    this.#sent = [...this.#sent, batch]
     await this.#send(batch)
-    this.#sent.delete(batch)
+    this.#sent = this.#sent.filter((each) => each !== batch)
     const { gatherTurns = 0, halvesAbove = Infinity } = this.#options
     // A lone caller has no others to wait for.
     if (entries.length + this.#waiting.length === 1) return
@@ -176,6 +194,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
       const entry = batch.entries[i] as Waiting<Request, Reply>
       settleWith(entry, () => entry.settle.resolve(reply))
     }
+    if (replies.length === batch.entries.length) return
     // The server stopped before these requests, so they go first in the next batch.
     const unanswered = batch.entries.slice(replies.length).filter((entry) => !entry.isOver)
     for (const entry of unanswered) entry.batch = undefined

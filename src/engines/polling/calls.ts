@@ -22,8 +22,9 @@ export class Attempt {
   onAbandoned: ((reason: Error) => void) | undefined
   /** @internal Attempts of one series run the same functions, so they prefer a connection that has compiled them. */
   series: object | undefined
+  /** @internal Rejects the call in flight. */
+  reject: ((reason: Error) => void) | undefined
   #reason: Error | undefined
-  #reject: ((reason: Error) => void) | undefined
 
   constructor(limitMs: number) {
     this.limitMs = limitMs
@@ -33,7 +34,7 @@ export class Attempt {
   abandon(why = 'the call was abandoned before the server replied'): void {
     if (this.#reason !== undefined) return
     this.#reason = new Error(why)
-    this.#reject?.(this.#reason)
+    this.reject?.(this.#reason)
     this.onAbandoned?.(this.#reason)
   }
 
@@ -43,14 +44,6 @@ export class Attempt {
     const call = compose()
     this.wasSent = true
     return call
-  }
-
-  /** Returns the result of `work`, or rejects if the attempt is abandoned first. */
-  wait<T>(work: () => Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      this.#reject = reject
-      work().then(resolve, reject)
-    })
   }
 }
 
@@ -88,12 +81,13 @@ export class Calls<Call, Answer> {
   }
 
   /** Makes one call, or rejects with an `AlthingError`. `compose` runs just before sending, unless abandoned. */
-  async run(compose: () => Call, attempt: Attempt): Promise<Answer> {
-    try {
-      return await attempt.wait(() => this.#connection.run(compose, attempt))
-    } catch (error) {
-      throw translatedError(error, (each) => this.#connection.errorOf(each))
-    }
+  run(compose: () => Call, attempt: Attempt): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const fail = (error: unknown): void =>
+        reject(translatedError(error, (each) => this.#connection.errorOf(each)))
+      attempt.reject = fail
+      this.#connection.run(compose, attempt).then(resolve, fail)
+    })
   }
 
   /** Retries idempotent `work` until it succeeds, fails permanently or times out, or the store closes (`closed`). */

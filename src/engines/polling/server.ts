@@ -99,6 +99,11 @@ export interface Batches<Request, Reply, Call, Answer> {
   callOf(requests: readonly Request[], number: number, isRepeat: boolean): Call
   /** The replies to the first requests, in order and at least one. The server has not run the other requests. */
   repliesOf(answer: Answer, requests: readonly Request[]): readonly Reply[]
+  /**
+   * Sends a lone read at once, without the cost of a batch, or returns `undefined`. If that fails in any way, the
+   * request is repeated in a batch.
+   */
+  readAlone?(request: Request): Promise<Reply> | undefined
 }
 
 export interface HistoryQuery {

@@ -1,3 +1,4 @@
+import { SlotTable } from '../../core/base/slot-table.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { RedisArgument, RedisClient } from './library.ts'
 import { isWrongServerError, replyCodeOf } from './redis-errors.ts'
@@ -8,7 +9,7 @@ export class Link {
   readonly #world: World
   readonly #client: RedisClient
   readonly #maxSilentMs: number
-  readonly #waiting = new Set<(error: Error) => void>()
+  readonly #waiting = new SlotTable<(error: Error) => void>()
   #heardMs = 0
   #bytesRead = 0
   #watchdog: Timer | undefined
@@ -30,6 +31,11 @@ export class Link {
   /** Whether the connection is permanently closed. */
   get isOver(): boolean {
     return this.#isOver
+  }
+
+  /** Whether no command awaits its reply. */
+  get isIdle(): boolean {
+    return this.#waiting.size === 0
   }
 
   /** Resolves when commands can be sent. */
@@ -66,7 +72,11 @@ export class Link {
   }
 
   /** Runs a read command, guarding against a reply from a replica. */
-  async read(name: string, args: readonly RedisArgument[]): Promise<unknown> {
+  read(name: string, args: readonly RedisArgument[]): Promise<unknown> {
+    return this.#isPrimary ? this.command(name, args) : this.#readIfPrimary(name, args)
+  }
+
+  async #readIfPrimary(name: string, args: readonly RedisArgument[]): Promise<unknown> {
     this.#isPrimary ||=
       this.#client.isCluster === true ||
       String(await this.command('info', ['replication'])).includes('role:master')
@@ -81,8 +91,7 @@ export class Link {
     if (this.#isOver) return
     this.#isOver = true
     this.#watchdog?.cancel()
-    for (const reject of [...this.#waiting]) reject(error)
-    this.#waiting.clear()
+    for (const reject of this.#waiting.takeAll()) reject(error)
     this.#client.disconnect()
   }
 
@@ -90,21 +99,18 @@ export class Link {
     if (this.#isOver) return Promise.reject(this.#problem ?? new Error('the connection to Redis was closed'))
     if (this.#waiting.size === 0) this.#heard()
     return new Promise<T>((resolve, reject) => {
-      const fail = (error: Error): void => {
-        this.#waiting.delete(fail)
-        reject(error)
-      }
-      this.#waiting.add(fail)
+      const id = this.#waiting.add(reject)
       this.#watch()
       start().then(
         (value) => {
-          this.#waiting.delete(fail)
+          this.#waiting.take(id)
           this.#heard()
           resolve(value)
         },
         (error: unknown) => {
+          this.#waiting.take(id)
           this.#heard()
-          fail(error as Error)
+          reject(error as Error)
           if (isWrongServerError(error)) this.abandon(error as Error)
         },
       )

@@ -102,7 +102,8 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
 
   /** Resolves with the current connection once it is ready. Rejects if it cannot connect. */
   async link(): Promise<Link> {
-    if (this.#ready !== undefined) return this.#ready
+    const ready = this.#readyLink()
+    if (ready !== undefined) return ready
     this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined
       this.connectCount++
@@ -110,9 +111,15 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return await this.#opening
   }
 
+  /** The current connection, if a command on it would wait for nothing: neither a check nor another command. */
+  get idleLink(): Link | undefined {
+    const link = this.#readyLink()
+    return link?.isIdle === true && (!this.protectsTokens || this.#protectedLink === link) ? link : undefined
+  }
+
   /** Sends one call. On a new connection, the check for lost writes runs first, if `protectsTokens` is set. */
   async run(compose: () => ScriptCall | LinkCall, attempt: Attempt): Promise<unknown> {
-    const link = this.#ready ?? (await this.link())
+    const link = this.#readyLink() ?? (await this.link())
     if (this.protectsTokens && this.#protectedLink !== link)
       await (this.#protecting ??= this.#protect(link).finally(() => (this.#protecting = undefined)))
     if (link.isOver) throw new Error('the connection to Redis was closed')
@@ -120,7 +127,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     try {
       if (typeof call === 'function') return await call(link)
       const { script, args, session, keys = this.#options.place.keys } = call
-      if (this.#isSealed && writeScripts.has(script.name)) {
+      if (this.#isSealed() && writeScripts.has(script.name)) {
         attempt.wasSent = false
         throw sealedError(this.#identity.slice(sealedIdentity.length))
       }
@@ -217,11 +224,11 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return word === 'ALTHINGGONE' || word === 'ALTHINGOTHER' ? await this.#onStoreLost(error) : error
   }
 
-  get #isSealed(): boolean {
+  #isSealed(): boolean {
     return this.#identity.startsWith(sealedIdentity)
   }
 
-  get #ready(): Link | undefined {
+  #readyLink(): Link | undefined {
     return this.#opening === undefined && this.#link?.isOver === false ? this.#link : undefined
   }
 
@@ -251,7 +258,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   /** Handles a store that is missing, or was replaced by another. Resolves with the error for the caller. */
   async #onStoreLost(cause: unknown): Promise<AlthingError> {
     const { world, place, mayRecreate } = this.#options
-    if (this.#isSealed || String(cause).includes(`ALTHINGOTHER ${sealedIdentity}`)) {
+    if (this.#isSealed() || String(cause).includes(`ALTHINGOTHER ${sealedIdentity}`)) {
       await this.found()
       return new AlthingError('unavailable', 'the store was sealed or unsealed', { cause, outcome: 'none' })
     }

@@ -218,6 +218,11 @@ export class RedisPlainKeys implements PlainKeys {
       bytesOf: (key) => key.length,
       callOf: (keys) => (link) => link.read('mget', keys),
       repliesOf: (answer) => answer as (Buffer | null)[],
+      // A read must not overtake a write that was made just before it.
+      readAlone: (key) =>
+        writeQueue.isIdle
+          ? (this.#parts.connection.idleLink?.read('get', [key]) as Promise<Buffer | null> | undefined)
+          : undefined,
     }
     const takes: Batches<Take, Taken, LinkCall, unknown> = {
       bytesOf: ([key]) => key.length,
@@ -241,11 +246,12 @@ export class RedisPlainKeys implements PlainKeys {
       },
       repliesOf: (answer) => answer as PlainReply[],
     }
+    const writeQueue = new BatchQueue(this.#calls, writes, { isMutation: true, maxSent: 1 })
     return {
       prefix,
       gets: new BatchQueue(this.#calls, gets, { isMutation: false, maxSent: 4, requestsMax: 32 }),
       takes: new BatchQueue(this.#calls, takes, { isMutation: true, maxSent: 4, requestsMax: 32 }),
-      writes: new BatchQueue(this.#calls, writes, { isMutation: true, maxSent: 1 }),
+      writes: writeQueue,
     }
   }
 }
