@@ -109,6 +109,14 @@ describe.skipIf(postgresUnavailable() !== undefined)('runs in tables', () => {
     expect(await written()).toEqual(before)
   })
 
+  test("a held run's start, steps and end check their conditions in their own writes", async () => {
+    const althing = await connect('shortcut')
+    const flow = await holding(althing, 'shortcut', threeSteps)
+    await session('drop function shortcut.run_conditions_hold, shortcut.change_runs')
+    expect(await flow.run(null, { id: 'a' })).toBe('done')
+    expect((await flow.history('a')).steps.map(({ result }) => result)).toEqual(['a', 'b', 'c'])
+  })
+
   test('a signal and a cancellation that come while a run is held reach it, and no other worker runs it meanwhile', async () => {
     const [althing, other, gate, ran] = [
       await connect('held'),

@@ -2,7 +2,10 @@
 import type { Place } from './place.ts'
 import { hasFunction } from './sql/catalog.ts'
 
-/** Raise this in each release that changes a function. Upgraded stores must keep the checks of `older-reads.ts`. */
+/**
+ * Raise this in each release that changes a function, or give a block's functions a higher version of their own.
+ * Upgraded stores must keep the checks of `older-reads.ts`.
+ */
 const functionsVersion = 1
 
 /** A format level is recorded as this base plus the level. Releases that lack the level then refuse the store. */
@@ -31,19 +34,24 @@ export interface MigrationSeries {
   readonly withoutMarks?: MigrationSeries['migrations']
 }
 
-export const hasCurrentFunctions = (schema: string, bearer: string): string =>
+export const hasCurrentFunctions = (schema: string, bearer: string, version = functionsVersion): string =>
   hasFunction(
     schema,
     bearer,
-    `substring(obj_description(oid, 'pg_proc') from '^Version ([0-9]+)')::int >= ${functionsVersion}`,
+    `substring(obj_description(oid, 'pg_proc') from '^Version ([0-9]+)')::int >= ${version}`,
   )
 
 /** Installs functions. A comment on the function `bearer` holds their version, so that a dump includes it. */
-export const functions = (schema: string, bearer: string, parts: readonly string[]): Migration => ({
+export const functions = (
+  schema: string,
+  bearer: string,
+  parts: readonly string[],
+  version = functionsVersion,
+): Migration => ({
   name: 'functions',
   installsFunctions: true,
-  isApplied: hasCurrentFunctions(schema, bearer),
-  sql: `${parts.join('\n')}\ncomment on function ${bearer} is 'Version ${functionsVersion} of Althing''s functions';`,
+  isApplied: hasCurrentFunctions(schema, bearer, version),
+  sql: `${parts.join('\n')}\ncomment on function ${bearer} is 'Version ${version} of Althing''s functions';`,
 })
 
 /** Even with `if not exists`, `create schema` needs a privilege that the schema's owner may lack. */

@@ -7,13 +7,20 @@ import { reading } from './sql/reading.ts'
 import { tables } from './sql/tables.ts'
 import { views } from './sql/views.ts'
 
+const functionsVersion = 2
+
 /** The migrations that create the run tables. Their functions call those of the store and of the jobs. */
 export const runSchema: MigrationSeries = {
   table: 'run_migrations',
   migrations: (place) => [
     { name: 'runs, steps, signals and their views', sql: tables + views },
     {
-      ...functions(place.schema, 'commit_runs', [reading(place), committing(place), raising(place)]),
+      ...functions(
+        place.schema,
+        'commit_runs',
+        [reading(place), committing(place), raising(place)],
+        functionsVersion,
+      ),
       isPublic: true,
     },
     {

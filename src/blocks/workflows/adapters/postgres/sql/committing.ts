@@ -13,6 +13,14 @@ const maxLateSignals = 1_000
 
 const ownRow = 'name = c.name and id = c.id'
 
+/** Signals may wait for a run before it starts. Its count of signals goes on from theirs. */
+const lastQueuedSignal = (isOfRun: string): string =>
+  `coalesce((select seq from run_signals where ${isOfRun} and kind = ${kind.queued} and seq > 0 order by seq desc limit 1), 0)`
+
+const putSteps = (steps: string): string => `
+      insert into run_steps select v_run, (s->0)::int, s->>1, s->>2 from jsonb_array_elements(${steps}) s
+        on conflict (run, n) do update set step = excluded.step, result = excluded.result;`
+
 /** Takes the store's lock, and loads its revision into `v_meta`. This lock comes before those of queues and runs. */
 export const lockStore = ({ schema }: Place): string => `
     perform pg_advisory_xact_lock(hashtextextended('${schema}_write', 0));
@@ -87,7 +95,7 @@ begin
       delete from runs where ${ownRow} returning * into r;
       if found then perform clear_run(r); end if;
       v_run := case when r.state <= ${lastOpenState} then r.run else c.run end;
-      v_last := coalesce(r.last_signal, (select seq from run_signals where ${ownRow} and kind = ${kind.queued} and seq > 0 order by seq desc limit 1), 0);
+      v_last := coalesce(r.last_signal, ${lastQueuedSignal(ownRow)});
       insert into runs values (c.name, c.id, v_run, c.state, c."startedMs", c."untilMs", case when c.releases is null then coalesce(c.owner, r.owner) end,
         v_last, c.key, c."parentName", c."parentId", c.tags, c.cancel, c.input, c.result, c.head, c.pending, c.bytes, c.stamp);
       if c.tags is not null then insert into run_tags select unnest(c.tags), c."startedMs", c.name, c.id; end if;
@@ -104,41 +112,77 @@ begin
         on conflict (is_reply, id) do update set until_ms = excluded.until_ms, body = excluded.body;
     when 'erase-reply' then delete from run_receipts where is_reply and id = c.other;
     end case;
-    if c.steps is not null and v_run is not null then
-      insert into run_steps select v_run, (s->0)::int, s->>1, s->>2 from jsonb_array_elements(c.steps) s
-        on conflict (run, n) do update set step = excluded.step, result = excluded.result;
+    if c.steps is not null and v_run is not null then${putSteps('c.steps')}
     end if;
   end loop;
 end $$;`
 
+/** Reads a field of the commit's only change, or of its only condition. */
+const change = (field: string, type = 'text'): string => `(v_change->>'${field}')::${type}`
+const expected = (field: string, type: string): string => `(v_expect->>'${field}')::${type}`
+
 /**
- * The body of the loop in `commit_runs`. `c.queue` is set for a "held" start, which runs in its starter's process
- * without a job. `c.nudge` is a job that is added only if a signal or cancellation has come while the run was held.
+ * The shortcut for most commits, which only start or save one run. Starting a statement costs PostgreSQL more than
+ * writing a row, so the write itself checks the condition. `v_run` stays null unless the commit was applied.
+ */
+const ownRowOnly = `
+    v_run := null;
+    v_change := v_commit#>'{changes,0}';
+    v_expect := v_commit#>'{expect,0}';
+    if v_commit#>'{changes,1}' is null and v_commit#>'{expect,1}' is null and not v_commit ? 'txn' and v_reply <> '"use-queue"'
+      and v_change->'name' = v_expect->'name' and v_change->'id' = v_expect->'id' then
+      if v_change->>'do' = 'save' and v_expect - '{name,id,stamp,owner,isNotCancelled,lastSignal}'::text[] = '{}' then
+        update runs set state = ${change('state', 'smallint')}, expires_ms = ${change('untilMs', 'bigint')}, result = ${change('result')},
+          head = coalesce(${change('head')}, head), pending = ${change('pending')}, bytes = ${change('bytes', 'int')}, stamp = ${change('stamp', 'bigint')},
+          owner = case when not v_change ? 'releases' then owner end, cancel = case when not v_change ? 'untilMs' then cancel end
+        where name = ${change('name')} and id = ${change('id')} and stamp = ${expected('stamp', 'bigint')}
+          and (not v_expect ? 'owner' or owner + 0 = ${expected('owner', 'bigint')}) and (cancel is null or not v_expect ? 'isNotCancelled')
+          and last_signal = coalesce(${expected('lastSignal', 'bigint')}, last_signal)
+        returning run into v_run;
+      elsif v_expect - '{name,id}'::text[] = '{"isOpen":false,"isNotEnded":true}' and v_change->>'do' = 'put'
+        and not v_change ?| '{tags,releases,untilMs,cancel,result}' then
+        insert into runs (name, id, run, state, started_ms, owner, last_signal, key, parent_name, parent_id, input, head, pending, bytes, stamp)
+        values (${change('name')}, ${change('id')}, ${change('run', 'uuid')}, ${change('state', 'smallint')}, ${change('startedMs', 'bigint')},
+          ${change('owner', 'bigint')}, ${lastQueuedSignal(`name = ${change('name')} and id = ${change('id')}`)}, ${change('key')}, ${change('parentName')},
+          ${change('parentId')}, ${change('input')}, ${change('head')}, ${change('pending')}, ${change('bytes', 'int')}, ${change('stamp', 'bigint')})
+        on conflict do nothing returning run into v_run;
+      end if;
+    end if;`
+
+/**
+ * The body of the loop in `commit_runs`. `queue` is set for a "held" start, which runs in its starter's process
+ * without a job. `nudge` is a job that is added only if a signal or cancellation has come while the run was held.
  */
 const oneCommit = `
     v_reply := 'true';
-    if c.expect is not null and not run_conditions_hold(c.expect) then v_reply := 'false';
-    elsif c.queue is not null then
-      select token, is_paused into q from queue_row(c.queue);
+    if v_commit ? 'queue' then
+      select token, is_paused into q from queue_row(v_commit->>'queue');
       v_reply := case when q.is_paused is false then to_jsonb(q.token) else '"use-queue"' end;
-    end if;
-    if c.txn is not null and v_reply not in ('false', '"use-queue"') then
-      v_request := apply_txn(c.txn, v_meta, ${storeLimits.rangeReplyBytesMax});
-      v_meta.revision := coalesce((v_request->>'revision')::bigint, v_meta.revision);
-      v_reply := case when v_request ? 'refused' then v_request when v_request->'succeeded' = 'true' then v_reply else 'false' end;
+    end if;${ownRowOnly}
+    if v_run is not null then
+      if v_change ? 'steps' then ${putSteps(`v_change->'steps'`)} end if;
+    else
+      if v_commit ? 'expect' and not run_conditions_hold(v_commit->'expect') then v_reply := 'false'; end if;
+      if v_commit ? 'txn' and v_reply not in ('false', '"use-queue"') then
+        v_request := apply_txn(v_commit->'txn', v_meta, ${storeLimits.rangeReplyBytesMax});
+        v_meta.revision := coalesce((v_request->>'revision')::bigint, v_meta.revision);
+        v_reply := case when v_request ? 'refused' then v_request when v_request->'succeeded' = 'true' then v_reply else 'false' end;
+      end if;
     end if;
     v_replies := v_replies || v_reply;
     continue when v_reply <> 'true' and jsonb_typeof(v_reply) <> 'number';
-    perform change_runs(c.changes);
-    v_topics := v_topics || c.topics;
+    if v_run is null then perform change_runs(v_commit->'changes'); end if;
+    v_topics := v_topics || (v_commit->'topics');
+    continue when not v_commit ?| '{jobs,nudge}';
+    v_jobs := coalesce(v_commit->'jobs', '[]');
     -- The jobs that came while the run was held have found nothing to do.
-    if c.nudge is not null and exists (
-      select from runs r where name = c.nudge->>'name' and id = c.nudge->>'id'
-      and (cancel is not null or last_signal > 0 and exists (select from run_signals s where s.name = r.name and s.id = r.id and kind <= ${kind.named}))
-    ) then c.jobs := coalesce(c.jobs, '[]') || (c.nudge->'jobs');
+    if v_commit ? 'nudge' then
+      perform from runs r where name = v_commit#>>'{nudge,name}' and id = v_commit#>>'{nudge,id}'
+        and (cancel is not null or last_signal > 0 and exists (select from run_signals s where s.name = r.name and s.id = r.id and kind <= ${kind.named}));
+      if found then v_jobs := v_jobs || (v_commit#>'{nudge,jobs}'); end if;
     end if;
-    for i in 0 .. coalesce(jsonb_array_length(c.jobs), 0) - 1 loop
-      v_request := c.jobs->i;
+    for i in 0 .. jsonb_array_length(v_jobs) - 1 loop
+      v_request := v_jobs->i;
       perform stage_jobs(v_request);
       if v_request->>'queue' <> all(v_queues) then v_queues := v_queues || (v_request->>'queue'); end if;
     end loop;`
@@ -161,8 +205,15 @@ declare
   v_topics jsonb := '[]';
   v_reply jsonb;
   v_request jsonb;
+  v_commit jsonb;
+  v_change jsonb;
+  v_expect jsonb;
+  v_jobs jsonb;
+  v_run uuid;
+  v_locked text;
+  -- Set if the batch is one commit with one topic.
+  v_topic bigint := case when p_commits->1 is null and p_commits#>'{0,topics,1}' is null then ${topicOf(place, `(p_commits#>>'{0,topics,0,0}')`)} end;
   q record;
-  c record;
 begin
   if current_setting('transaction_isolation') <> 'read committed' then
     raise invalid_transaction_state using message = 'althing needs the isolation level read committed';
@@ -173,20 +224,29 @@ begin
     if p_held_keys <> '[]' then perform hold_queues(p_held_keys); end if;
   end if;
   -- The client's own lock makes a repeat wait for the first try.
-  perform pg_advisory_xact_lock(topic) from (
-    select ${topicOf(place, '(t->>0)')} as topic from jsonb_path_query(p_commits, 'strict $[*].topics[*]') t
-    union select uuid_hash_extended(p_client, 0) order by 1) topics;
+  if v_topic is not null then
+    -- An assignment starts no statement, as perform would.
+    v_locked := pg_advisory_xact_lock(least(v_topic, uuid_hash_extended(p_client, 0)));
+    v_locked := pg_advisory_xact_lock(greatest(v_topic, uuid_hash_extended(p_client, 0)));
+  else
+    perform pg_advisory_xact_lock(topic) from (
+      select ${topicOf(place, '(t->>0)')} as topic from jsonb_path_query(p_commits, 'strict $[*].topics[*]') t
+      union select uuid_hash_extended(p_client, 0) order by 1) topics;
+  end if;
   select * into v_session from run_sessions where client = p_client;
   if v_session.sequence = p_sequence then return v_session.reply; end if;
   if v_session.sequence > p_sequence then
     raise object_not_in_prerequisite_state using message = format('batch %s of a client came after its batch %s', p_sequence, v_session.sequence);
   end if;
-  for c in select * from jsonb_to_recordset(p_commits) given(topics jsonb, expect jsonb, changes jsonb, txn jsonb, jobs jsonb, nudge jsonb, queue text) loop${oneCommit}
+  for v_index in 0 .. jsonb_array_length(p_commits) - 1 loop
+    v_commit := p_commits->v_index;${oneCommit}
   end loop;
-  with told as (
-    delete from run_watches w using jsonb_array_elements(v_topics) t
-    where w.topic = ${topicOf(place, '(t->>0)')} and w.events & (t->1)::smallint > 0 returning w.channel, w.ticket
-  ) select json_agg(json_build_array(channel, ticket)) into v_heard from told;
+  if v_topic is null or exists (select from run_watches where topic = v_topic) then
+    with told as (
+      delete from run_watches w using jsonb_array_elements(v_topics) t
+      where w.topic = ${topicOf(place, '(t->>0)')} and w.events & (t->1)::smallint > 0 returning w.channel, w.ticket
+    ) select json_agg(json_build_array(channel, ticket)) into v_heard from told;
+  end if;
   if v_meta.revision > v_before then
     update meta set revision = v_meta.revision where id = 1;
     perform notify_unless_late('${place.channel}', '');
