@@ -2,8 +2,11 @@ import type { Clock } from '../../../core/contracts/world.ts'
 
 /** A job that was claimed in advance goes back to the queue if it has not started within this time. */
 export const maxBufferedMs = 100
-/** The sizer plans for half of that time, so jobs go back only if the handlers have really slowed down. */
-const plannedMs = maxBufferedMs / 2
+/**
+ * The sizer plans for up to half of that time, so jobs go back only if the handlers have really slowed down. It begins
+ * with less, and gains `perBusyMs` as it works, because a short sample does not show the stalls of a busy machine.
+ */
+const planned = { minMs: maxBufferedMs / 8, maxMs: maxBufferedMs / 2, perBusyMs: 0.02 }
 const maxPrefetch = 1_000
 /** A few quick jobs prove little. With these bounds, a wrong guess returns at most `maxGrowth` jobs per job run. */
 const minJobs = 20
@@ -16,6 +19,7 @@ export class ClaimSizer {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   #jobs = 0
   #busyMs = 0
+  #plannedMs = planned.minMs
   #countedAtMs = 0
   #finishedAtMs = -Infinity
 
@@ -30,8 +34,10 @@ export class ClaimSizer {
 
   finished(): void {
     const nowMs = this.#clock.monotonicMs()
+    const busyMs = nowMs - this.#countedAtMs
     this.#jobs += 1
-    this.#busyMs += nowMs - this.#countedAtMs
+    this.#busyMs += busyMs
+    this.#plannedMs = Math.min(planned.maxMs, this.#plannedMs + busyMs * planned.perBusyMs)
     this.#countedAtMs = nowMs
     this.#finishedAtMs = nowMs
     if (this.#jobs < maxSample.jobs && this.#busyMs < maxSample.busyMs) return
@@ -42,13 +48,14 @@ export class ClaimSizer {
   reset(): void {
     this.#jobs = 0
     this.#busyMs = 0
+    this.#plannedMs = planned.minMs
   }
 
   /** Returns how many jobs to prefetch: none unless a job has just finished, since the next ones may be slow. */
   prefetch(concurrency: number): number {
     if (this.#jobs < minJobs || this.#clock.monotonicMs() - this.#finishedAtMs > maxBufferedMs) return 0
-    // At the sampled speed, this many jobs start within `plannedMs`.
-    const startable = Math.floor(this.#jobs * Math.min(maxGrowth, plannedMs / this.#busyMs))
+    // At the sampled speed, this many jobs start within the planned time.
+    const startable = Math.floor(this.#jobs * Math.min(maxGrowth, this.#plannedMs / this.#busyMs))
     return Math.max(0, Math.min(maxPrefetch, startable - concurrency))
   }
 }

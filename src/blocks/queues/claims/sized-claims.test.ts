@@ -11,6 +11,7 @@ import { openJobs } from '../adapters/open-jobs.ts'
 import { withLinks } from '../queue-link.ts'
 import { QueueService } from '../queue-service.ts'
 import type { QueueSettingsOptions } from '../queue-settings.ts'
+import { ClaimSizer } from './claim-sizer.ts'
 
 const open = (app: App, options?: QueueSettingsOptions) => new QueueService(app).open<number>('work', options)
 const numbers = (length: number) => Array.from({ length }, (_, i) => i)
@@ -36,6 +37,22 @@ test.each([
     expect(active > 1).toBe(grows)
   }),
 )
+
+test('a worker claims little ahead at first, and again after it has returned jobs', () => {
+  let nowMs = 0
+  const sizer = new ClaimSizer({ monotonicMs: () => nowMs })
+  /** Runs jobs of one millisecond, and returns how many the worker then holds. */
+  const heldAfter = (count: number): number => {
+    for (let i = 0; i < count; i++) {
+      nowMs += 1
+      sizer.finished()
+    }
+    return 1 + sizer.prefetch(1)
+  }
+  expect([heldAfter(50), heldAfter(1_000), heldAfter(1_000)]).toEqual([13, 33, 50])
+  sizer.reset()
+  expect(heldAfter(50)).toBe(13)
+})
 
 test('jobs go back when one turns slow, and keep their order and their attempts', () =>
   simulate(async (app) => {
