@@ -60,6 +60,25 @@ describe.skipIf(isAbsent)('on tables', () => {
     expect(await agents.result('1')).toBe('yes')
   })
 
+  test('a worker that has a run in memory reads no results for its next update', async () => {
+    const { schema } = await scene()
+    const { host } = new URL(server.url)
+    const proxy = await TcpProxy.start(host)
+    onTestFinished(() => proxy.close())
+    await using worker = await open(`${server.url.replace(host, proxy.address)}?schema=${schema}`)
+    const agents = worker.workflows.open('agent', async (workflow, input: string) => {
+      let total = input.length
+      for (const name of ['fetch', 'fetch']) total += (await workflow.step(name, () => input)).length
+      workflow.onUpdate('count', () => ++total)
+      await workflow.sleep('idle', '1h')
+    })
+    await agents.start('x'.repeat(300_000), { id: '1' })
+    expect(await agents.update('1', 'count')).toBe(900_001)
+    const before = proxy.bytesToClients
+    for (const total of [900_002, 900_003, 900_004]) expect(await agents.update('1', 'count')).toBe(total)
+    expect(proxy.bytesToClients - before).toBeLessThan(300_000)
+  })
+
   test('starts and signals follow the SQL transaction, and reach no later run with the id', async () => {
     const { worker, caller, database, ids } = await scene()
     const order = caller.workflows.open('order')

@@ -3,7 +3,7 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Encryption } from '../../../core/encryption/encryption.ts'
 import type { OwnTasks, RunJobs } from '../storage/run-jobs.ts'
-import type { RunStore } from '../storage/run-store.ts'
+import type { RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
 import type { HeldLock } from '../storage/run-locks.ts'
 import type { RunSearch } from '../storage/run-search.ts'
@@ -18,6 +18,10 @@ export interface RunParts {
   readonly encryption?: Encryption | undefined
   /** Absent if the store needs a job for every task. */
   readonly ownTasks?: OwnTasks | undefined
+  /** Stores a child so that its first task runs here. Returns `undefined`, and stores nothing, if that needs a queue. */
+  readonly startHere?: (run: RunHead, guards: RunCommit) => Promise<boolean> | undefined
+  /** For a run that this process has just started: resolves once its first task is over, or has not come here. */
+  readonly firstTask?: (path: string) => Promise<unknown> | undefined
   /** Where stuck work is reported. Absent in a replay that only checks a history. */
   readonly reporter?: Reporter
   /** True if the store ends with this process, so that no other process could take a run over. */

@@ -5,6 +5,8 @@ import { Slots } from '../../../core/admission/slots.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { digestOf } from '../../../core/block/digest.ts'
+import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
 import { checkedData } from '../../../core/messages/types/checked-data.ts'
 import type { Call } from './calls.ts'
 import type { Components } from './components.ts'
@@ -44,6 +46,7 @@ interface IdInUse {
 }
 
 const idCheckMs = 30_000
+const shortChildMs = 50
 /** A run tells only its own parent of its end. So a step that joins it polls, at a share of the time waited so far. */
 const joinChecks = { minMs: 250, maxMs: 300_000, share: 0.1 }
 
@@ -56,6 +59,8 @@ export class Children {
   /** For each step that polls an id: a function that makes it poll now, and the path of that id. */
   readonly #checks = new Map<() => void, string | undefined>()
   #slots: Slots | undefined
+  /** The number of children that are being started. */
+  #startingCount = 0
 
   constructor(deps: Deps) {
     this.#deps = deps
@@ -67,10 +72,17 @@ export class Children {
     const { step } = call
     while (step.state === 'open' && (step.child?.state ?? 'new') === 'new') {
       this.#starting.set(step, scheduler.track(this.#start(step, start)))
-      const inUse = await this.#starting.get(step)
+      this.#startingCount += 1
+      const inUse = await this.#starting.get(step)?.finally(() => (this.#startingCount -= 1))
       if (inUse === undefined || step.state !== 'open') break
       await this.#untilCheck(call, inUse)
     }
+    // A short child that runs here reports its end within this task, which saves the parent a second one.
+    const firstTask = step.child && journal.parts.firstTask?.(step.child.path)
+    if (firstTask !== undefined && step.state === 'open')
+      await scheduler.track(
+        settledWithin({ timers: housekeepingTimers(journal.world) }, firstTask, shortChildMs),
+      )
     if (step.state !== 'open') return call.finish()
     if (step.child === undefined || step.child.state === 'new') return await scheduler.halt()
     const { name, id } = placeOf(step.child.path)
@@ -214,7 +226,10 @@ export class Children {
     const identity = derivedIdentity(digestOf(mail).slice(0, record.identity.nonce.length), seed)
     const first =
       parent.repair.resumed === undefined ? updated(record, { identity, origin: { isScheduled } }) : record
-    if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined
+    // The children of a fan-out share their requests, and go through the queue to spread over the workers.
+    const starting =
+      this.#startingCount === 1 ? parts.startHere?.({ path, record: first }, guards) : undefined
+    if (await (starting ?? parts.runs.commit(joined(startOf(parts, path, first), guards)))) return undefined
     const existing = await parts.runs.read(path)
     if ((await parts.runs.signal(parentPath, mail)) !== undefined) return undefined
     if (existing === undefined) throw staleToken(job.fence)

@@ -11,6 +11,7 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import type { NamedSchemas } from '../../../core/schemas/standard-schema.ts'
+import type { RunCommit, RunHead } from '../storage/run-store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { placeOf, queueOf, type RunRecord } from '../model/run-record.ts'
 import type { DataHandler, Handler, RunJob } from '../storage/run-jobs.ts'
@@ -62,7 +63,11 @@ export class RunDriver {
   readonly #starter: RunStarter
 
   constructor(parts: RunParts) {
-    this.parts = parts
+    this.parts = {
+      ...parts,
+      startHere: (run, guards) => this.#startHere(run, guards),
+      firstTask: (path) => this.firstTask(path),
+    }
     this.#runs = { fresh: new FreshRuns(parts.world), cache: new RunCache(), left: new LeftRuns(parts) }
     this.#starter = new RunStarter(parts, this.#runs.fresh)
   }
@@ -154,6 +159,13 @@ export class RunDriver {
     const { queue } = record.dispatch
     const definition = this.#workersByQueue.get(queue)?.definition
     return this.#starter.start({ path, record, userWrites }, definition, () => this.isBusy(queue))
+  }
+
+  #startHere(run: RunHead, { expect, fence }: RunCommit): Promise<boolean> | undefined {
+    const { queue, turn } = run.record.dispatch
+    const definition = this.#workersByQueue.get(queue)?.definition
+    if (definition === undefined || definition.options.perKey || turn !== undefined) return undefined
+    return this.#starter.start({ ...run, expect, fence }, definition, () => this.isBusy(queue))
   }
 
   /** Whether this process's worker for the queue is behind. A fast one may have free slots until its next claim. */

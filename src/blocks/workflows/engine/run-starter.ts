@@ -1,10 +1,12 @@
 // Stores new runs. One that this process can work on is kept as a fresh run, so that its first task needs no read. Some
 // stores also let that task run here without a job (`ownTasks`), or answer `undefined` to decline.
 import type { Fence } from '../../../core/contracts/store.ts'
+import { joined } from '../commits/ending.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { newTurn, startOf } from '../commits/run-start.ts'
 import { type RunRecord, updated } from '../model/run-record.ts'
 import { isLarge } from '../model/values.ts'
+import type { RunCommit } from '../storage/run-store.ts'
 import type { KeyWrites } from '../storage/store-changes.ts'
 import type { WorkflowDefinition } from './definition.ts'
 import type { FreshRuns } from './fresh-runs.ts'
@@ -13,7 +15,8 @@ export interface NewRun {
   readonly path: string
   readonly record: RunRecord
   readonly userWrites?: KeyWrites | undefined
-  readonly fence?: Fence
+  readonly fence?: Fence | undefined
+  readonly expect?: RunCommit['expect']
 }
 
 /** A run that begins at once does not queue for its key's turn. */
@@ -103,7 +106,8 @@ export class RunStarter {
     return this.#parts.runs.commit(this.#commitOf(run))
   }
 
-  #commitOf({ path, record, userWrites, fence }: NewRun) {
-    return { ...startOf(this.#parts, path, record), userWrites, fence }
+  #commitOf({ path, record, userWrites, fence, expect }: NewRun) {
+    const start = { ...startOf(this.#parts, path, record), userWrites, fence }
+    return expect ? joined(start, { expect }) : start
   }
 }

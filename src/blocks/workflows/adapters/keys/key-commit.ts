@@ -143,7 +143,8 @@ export class KeyCommit {
     const compare = [...this.#compare, ...guards]
     const isDeleted = (write: Operation): boolean =>
       then.some((each) => 'end' in each && each.key <= write.key && write.key < (each.end ?? ''))
-    const droppable = [...(this.#savedRun?.run.unwritten ?? []), ...this.#droppable]
+    const run = this.#savedRun?.run
+    const droppable = [...(run?.unwritten ?? []), ...(run?.outlineWrites() ?? []), ...this.#droppable]
     const needed = [...then, ...droppable.filter((each) => !isDeleted(each))]
     const freeOperations =
       limitsOf(this.#parts.store.capabilities).txnOperationsMax - jobOperations - needed.length
@@ -158,7 +159,7 @@ export class KeyCommit {
     run.indexed = indexed
     run.listedTags = tags
     if (!run.record.extra?.isListed) run.record.extra = { ...run.record.extra, isListed: true }
-    run.unwritten.length = 0
+    run.markSaved()
   }
 
   async refused(options?: CallOptions): Promise<void> {
@@ -203,7 +204,10 @@ export class KeyCommit {
     for (const page of run.unwritten)
       if (!(await store.txn({ compare, then: [page] })).succeeded)
         throw refusal('timeout', 'storing the input of the workflow took more than an hour')
-    return { compare, then: [putOpen(path, head), ...expiry.map(({ key }) => deleteKey(key))] }
+    return {
+      compare,
+      then: [putOpen(path, head), ...run.outlineWrites(), ...expiry.map(({ key }) => deleteKey(key))],
+    }
   }
 
   async #stageSteps({ run, record }: Change<'replace'>, options: CallOptions | undefined): Promise<Write> {
@@ -212,7 +216,7 @@ export class KeyCommit {
     for (let pages = next.takeOverflow(); pages.length > 0; pages = next.takeOverflow())
       await this.#parts.store.txn({ then: pages }, options)
     if (next.isLong) this.#cleanUp = { compare: [], then: deleteHistory(next.record) }
-    return { compare: [], then: [put, ...next.unwritten] }
+    return { compare: [], then: [put, ...next.unwritten, ...next.outlineWrites()] }
   }
 
   /** Adds one change's writes to the transaction, with the updates of the state index and the search lists. */

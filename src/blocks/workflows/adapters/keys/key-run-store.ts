@@ -88,9 +88,8 @@ export class KeyRunStore implements RunAdapter {
     return this.#readOne(keys.open + path, headIn)
   }
 
-  /** A page has its steps together with their results. */
   outline(path: string, options?: CallOptions): Promise<RunHead | undefined> {
-    return this.read(path, options)
+    return this.#withPages(path, options, (head) => PagedRun.outline(this.#store, head, options))
   }
 
   async beginTask(path: string, signalId: string | undefined): Promise<KeyedTaskStart> {
@@ -127,15 +126,24 @@ export class KeyRunStore implements RunAdapter {
     return new KeyInbox(this.#store, this.#reads, path)
   }
 
-  load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
-    return PagedRun.read(this.#store, head as KeyedHead, options, earlier as PagedRun | undefined)
+  async load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
+    if (earlier && this.reuse(earlier, head)) return (earlier as PagedRun).copyAt(head as KeyedHead)
+    return await PagedRun.read(this.#store, head as KeyedHead, options, earlier as PagedRun | undefined)
   }
 
-  async read(path: string, options?: CallOptions): Promise<StoredRun | undefined> {
+  read(path: string, options?: CallOptions): Promise<StoredRun | undefined> {
+    return this.#withPages(path, options, (head) => this.load(head, options))
+  }
+
+  async #withPages<Run>(
+    path: string,
+    options: CallOptions | undefined,
+    load: (head: KeyedHead) => Promise<Run | undefined>,
+  ): Promise<Run | undefined> {
     let previousRevision: number | undefined
     for (;;) {
       const head = await this.head(path, options)
-      const run = head && (await this.load(head, options))
+      const run = head && (await load(head))
       if (head === undefined || run !== undefined) return run
       // Pages are missing. If the head has changed, the run was replaced between the two reads; if not, they are lost.
       if (head.kv.modRevision === previousRevision) throw lostSteps(path)

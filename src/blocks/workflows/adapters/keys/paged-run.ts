@@ -2,7 +2,12 @@
 // value that is too large for a key also moves to pages, and leaves a reference. NONCE identifies the run's history.
 //
 //   history/NONCE/0   history/NONCE/1   ...   open/PATH      a later entry of a step replaces an earlier one
+//
+// A commit whose pages are mostly results also writes their "outline", history/NONCE/outline/END-FROM: a page with the
+// same steps, and none of the user's values. A status reads that in their place.
 import { bytesFromText, prefixRange } from '../../../../core/base/bytes.ts'
+import { jsonBytes } from '../../../../core/base/json-bytes.ts'
+import { sum } from '../../../../core/base/sum.ts'
 import { sortable } from '../../../../core/block/expiry.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
 import { pagesIn, readWholeRange } from '../../../../core/block/range-pages.ts'
@@ -42,8 +47,11 @@ const maxUnsettled = 32 * 1024
 const maxPage = 96 * 1024
 const pagesPerTransaction = { maxCount: 8, bytesMax: 256 * 1024 }
 const maxPageBesideRecord = 64 * 1024
+/** An outline is written only if it saves its readers this much. It keeps the results of internal steps up to that size. */
+const minOutlineGain = 4 * 1024
 /** How many expired histories one transaction deletes. Each takes two of its operations. */
 const sweptAtOnce = 60
+const emptyPage = jsonBytes({})
 const expiryPrefix = `${transactionsPrefix}history-expiry/`
 
 /** The key of a record as it was last read or written. Without a revision, only its value is known. */
@@ -114,6 +122,8 @@ export class PagedRun implements StoredRun, KeyedHead {
   readonly #references = new Map<string, string>()
   #pageBytes: number
   #isInputPaged = false
+  /** The number of pages that the stored record has. */
+  #savedPages: number
 
   /** Reads the pages of a head, except those that `earlier` has in memory. Returns `undefined` if some are gone. */
   static async read(
@@ -136,6 +146,29 @@ export class PagedRun implements StoredRun, KeyedHead {
     return all.length === pages ? new PagedRun(head, all) : undefined
   }
 
+  /** Like `read`, but it takes outlines in place of the pages that have one. Never save the result. */
+  static async outline(store: Store, head: KeyedHead, options?: CallOptions): Promise<RunHead | undefined> {
+    const { record } = head
+    const count = record.extra?.pages ?? 0
+    if (count === 0) return new PagedRun(head)
+    const range = { key: outlineKey(record, 0), end: outlineKey(record, count + 1) }
+    const pages = Array.from<Uint8Array | undefined>({ length: count })
+    const gaps: { from: number; end: number }[] = []
+    let position = 0
+    for (const { key, value } of (await readWholeRange(store, range, options)).kvs) {
+      const [end, from] = (key.split('/').at(-1) as string).split('-').map(Number) as [number, number]
+      if (position < from) gaps.push({ from: position, end: from })
+      pages.fill(emptyPage, from, end)[end - 1] = value
+      position = end
+    }
+    if (position < count) gaps.push({ from: position, end: count })
+    await inRounds(gaps, async ({ from, end }) => {
+      const { kvs } = await readWholeRange(store, pageRange(record, from, end), options)
+      for (const [at, { value }] of kvs.entries()) pages[from + at] = value
+    })
+    return pages.every((page) => page !== undefined) ? new PagedRun(head, pages) : undefined
+  }
+
   constructor({ path, record: head, kv }: KeyedHead, stored: Uint8Array[] = []) {
     const pages = stored.map((value) => recordIn<Page>({ value }))
     const byName = new Map<string, StepRecord>()
@@ -143,6 +176,7 @@ export class PagedRun implements StoredRun, KeyedHead {
     this.path = path
     this.kv = kv
     this.#pages = stored
+    this.#savedPages = stored.length
     this.#pageBytes = stored.reduce((sum, page) => sum + page.length, 0)
     for (const page of pages.slice(0, head.extra?.retriedPages ?? 0)) page.steps?.forEach(resetFailures)
     for (const page of pages) {
@@ -169,6 +203,11 @@ export class PagedRun implements StoredRun, KeyedHead {
     whole.result &&= this.#loaded(whole.result, pages)
     upgradeFromSteps(withCodes(whole))
     return fromFlatRun(whole)
+  }
+
+  /** A fresh copy of the run as it was last saved, without a read. `head` must be what that save stored. */
+  copyAt(head: KeyedHead): PagedRun {
+    return new PagedRun(head, this.#pages.slice(0, this.#savedPages))
   }
 
   get bytes(): number {
@@ -247,6 +286,27 @@ export class PagedRun implements StoredRun, KeyedHead {
     this.#pageBytes += value.length
   }
 
+  /** The outline of the pages since the last save. Only the commit that makes them final may write it. */
+  outlineWrites(): Operation[] {
+    const added = this.#pages.slice(this.#savedPages)
+    const bytes = sum(added.map(({ length }) => length))
+    if (bytes < minOutlineGain) return []
+    const outlined = (step: StepRecord): StepRecord =>
+      step.isInternal && (step.result ?? '').length < minOutlineGain ? step : { ...step, result: undefined }
+    const value = jsonBytes({
+      steps: added.flatMap((value) => recordIn<Page>({ value }).steps ?? []).map(outlined),
+    })
+    if (value.length > Math.min(bytes - minOutlineGain, maxPageBesideRecord)) return []
+    const key = `${outlineKey(this.record, this.#pages.length)}-${this.#savedPages}`
+    return [{ op: 'put', key, value }]
+  }
+
+  /** Notes that the record and all pages are stored. */
+  markSaved(): void {
+    this.unwritten.length = 0
+    this.#savedPages = this.#pages.length
+  }
+
   /** Removes and returns the next pages that need their own transaction: none once the rest fits beside the record. */
   takeOverflow(): Operation[] {
     const bytesOf = (page: Operation): number => (page.op === 'put' ? page.value.length : 0)
@@ -307,6 +367,10 @@ function deletePages(nonce: string): Operation {
 function pageRange(record: StoredRecord, from: number, end = from): { key: string; end: string } {
   const keyOf = (page: number): string => historyPrefixOf(record) + String(page).padStart(8, '0')
   return { key: keyOf(from), end: keyOf(end) }
+}
+
+function outlineKey(record: StoredRecord, end: number): string {
+  return `${historyPrefixOf(record)}outline/${String(end).padStart(8, '0')}`
 }
 
 /** Estimates a step's size as JSON. The numbers stand for the fixed fields of a step, a try and a child. */

@@ -87,7 +87,7 @@ export class LeveledRunStore implements RunAdapter {
   }
 
   async load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
-    if (!isKeyed(head)) return await this.#tables.load(head, options)
+    if (!isKeyed(head)) return await this.#tables.load(head, options, earlier)
     const run = await this.level.keys.load(head, options, earlier && isKeyed(earlier) ? earlier : undefined)
     return run ?? (await (await this.level.refresh())?.read(head.path, options))
   }

@@ -364,7 +364,10 @@ export class TableCommit {
     })
     // Steps that change while this commit is in flight are added again, so the next save writes them.
     for (const step of written) run.changed.delete(step)
-    this.#onSuccess = () => Object.assign(version, { stamp, bytes, head, isParked, tags })
+    this.#onSuccess = () => {
+      Object.assign(version, { stamp, bytes, head, isParked, tags })
+      for (const row of rows ?? []) (version.written ??= []).push(row)
+    }
     this.#onRefusal = () => written.forEach((step) => run.changed.add(step))
     return isParked
   }

@@ -39,7 +39,16 @@ import { runOutline } from './sql/reading.ts'
 import { runEvents, signalKinds } from './sql/tables.ts'
 import { type CommitParts, storable, TableCommit } from './table-commit.ts'
 import { type SignalRows, TableInbox, type TableTaskStart } from './table-inbox.ts'
-import { adopt, column, runIn, type RunRow, TableRun, type Version, versionOf } from './table-run.ts'
+import {
+  adopt,
+  column,
+  runIn,
+  type RunRow,
+  TableRun,
+  type Version,
+  versionOf,
+  withStepsOf,
+} from './table-run.ts'
 import { TableSearch } from './table-search.ts'
 import { type HeldLock, lockReleases, readLock } from '../../storage/run-locks.ts'
 import type { CancelReason } from '../../model/run-status.ts'
@@ -107,10 +116,12 @@ export class TableRunStore implements RunTables {
     return new TableInbox(this.#calls, path)
   }
 
-  /** Only a short run's head has its steps. A long run is read again, so it may be newer than its head. */
-  async load(head: RunHead, options?: CallOptions): Promise<StoredRun | undefined> {
+  /** Only a short run's head has its steps. A long run that has changed is read again, and may be newer than its head. */
+  async load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
     const row = versionOf(head)?.row as RunRow
     if (row[column.input] !== undefined) return runIn(row)
+    if (earlier && !hasEnded(head.record) && this.reuse(earlier, head))
+      return runIn(withStepsOf(earlier, row))
     const run = await this.read(head.path, options)
     if (run?.version.row?.[column.run] !== row[column.run]) return undefined
     return hasEnded(run.record) === hasEnded(head.record) ? run : undefined

@@ -37,6 +37,8 @@ export interface Version {
   isParked: boolean
   tags: RunRecord['tags']
   readonly row?: RunRow
+  /** The steps that this process has written since it had `row`, in order. */
+  written?: StepRow[]
 }
 
 export type StepRow = readonly [index: number, step: string, result?: string | undefined]
@@ -137,6 +139,13 @@ export function storedSteps(steps: Iterable<StepRecord>) {
 type Versioned = RunHead & Partial<StoredRun> & { version?: Version; readonly listedTags?: RunRecord['tags'] }
 
 export const versionOf = (run: Versioned): Version | undefined => run.version
+
+/** Completes the head row of an open run, from a copy in memory that has the same stamp. */
+export function withStepsOf(run: StoredRun, head: RunRow): RunRow {
+  const { row, written = [] } = versionOf(run) as Version
+  const steps = [...(row?.[column.steps] ?? []), ...written.map(([, step, result]) => [step, result ?? null])]
+  return [...head, run.record.input.text, null, steps] as unknown as RunRow
+}
 
 /** Lets a run that was read from the keys continue in the tables. Its next save writes all its steps. */
 export function adopt(run: Versioned, stamp: number): void {
