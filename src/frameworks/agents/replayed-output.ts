@@ -224,8 +224,8 @@ export class ReplayedOutput<Chunk> {
   async #writeNext(): Promise<void> {
     const revision = this.#revision
     const count = (this.#fixed = this.#chunks.length)
-    // A revised stream is replaced in one step. Otherwise it opens with the chunks that it has.
-    const from = this.#opened === revision || revision === 0 ? this.#stored : count
+    // A revised stream is replaced in one step. One that an earlier pass has begun opens with the chunks that it has.
+    const from = this.#opened === revision || (revision === 0 && this.#stored > 0) ? this.#stored : count
     const next = this.#chunks.slice(from, count)
     const first = this.#opened === revision ? undefined : this.#chunks.slice(0, from)
     if (this.#left?.isSaved !== true) await this.#pass.stored()

@@ -2,11 +2,18 @@
 import { jsonSchema, streamText, tool } from 'ai'
 import { expect, test } from 'vitest'
 import { Althing } from '../../blocks/althing.ts'
-import { type App, simulate, type TestBed } from '../../core/block/test-bed.test-support.ts'
+import {
+  type App,
+  keysUnder,
+  overriding,
+  simulate,
+  type TestBed,
+} from '../../core/block/test-bed.test-support.ts'
+import type { Store } from '../../core/contracts/store.ts'
 import { pause, pollUntil } from '../../core/contracts/waiting.ts'
 import type { ChatEnding, ChatOptions } from './chat-options.ts'
 import { ChatPage } from './chat-page.test-support.ts'
-import { answerWith, lastOf } from './chat-scene.test-support.ts'
+import { answerWith, lastOf, slowModel } from './chat-scene.test-support.ts'
 import { openChat } from './index.ts'
 import { call, finish, modelOf, outline, text } from './turn-scene.test-support.ts'
 
@@ -56,6 +63,40 @@ test('a short turn writes its stream once, and leaves no job behind', () =>
     expect(stored?.chunks).toContainEqual({ type: 'text-delta', id: 't', delta: 'Hi' })
     // The start, the claim of its job, the start of the save, the end, and the job's removal.
     expect((await app.store.range({ key: 'none' })).revision - before).toBe(5)
+  }))
+
+test('turns in quick succession get the leases of their streams in batches, and each stream lasts for keepFor', () =>
+  simulate(async (app, bed) => {
+    const times = new Set<number>()
+    const grantLease: Store['grantLease'] = (...call) => {
+      times.add(app.world.clock.monotonicMs())
+      return app.store.grantLease(...call)
+    }
+    const { page } = serverOf(
+      { ...app, store: overriding(app.store, { grantLease }) },
+      { answer: answerWith(modelOf(() => [...text('Hi'), finish()])), keepFor: '10m' },
+    )
+    await warmUp(app, bed)
+    await page.sendMessage({ text: 'Hello' })
+    times.clear()
+    for (let turn = 0; turn < 16; turn++) await page.sendMessage({ text: 'Hello' })
+    expect(times.size).toBe(2)
+    await pause(app.world, 598_000, undefined, true)
+    expect(await keysUnder(app.store, '/althing/bus/live/')).toHaveLength(17)
+    await pause(app.world, 7_000, undefined, true)
+    expect(await keysUnder(app.store, '/althing/bus/live/')).toEqual([])
+  }))
+
+test('a slow turn opens its stream with its first words, and writes no index', () =>
+  simulate(async (app, bed) => {
+    const { chat, page, head } = serverOf(app, { answer: answerWith(slowModel().model) })
+    await warmUp(app, bed)
+    const sent = page.sendMessage({ text: 'Hello' })
+    await pause(app.world, 1_000, undefined, true)
+    const stored = await head()
+    expect([stored?.version, Buffer.from(stored?.value ?? []).includes('"Hel"')]).toEqual([2, true])
+    expect(await keysUnder(app.store, '/althing/bus/live/pages/')).toEqual([])
+    await Promise.all([chat.stop('ada', page.id), sent])
   }))
 
 test('words reach the page while the store is away, and a tool call only once it is stored', () =>

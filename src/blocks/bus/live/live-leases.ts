@@ -70,7 +70,7 @@ export async function leaseForRun(
   if (run.hasEnded && (current.state !== 'ended' || current.run?.isKept)) return
   if (!run.hasEnded && (current.isHeld ?? isBeingWritten)) return
   const pages = stored ? (await readWholeRange(store, pagesOf(current))).kvs : []
-  const puts = await movesOf(stream, run, current, pages)
+  const puts = await movesOf(stream, run, current, pages, (ttlMs) => parts.leases.grant(ttlMs))
   const compare = [writtenAt(key, stored?.modRevision ?? 0)]
   for (const then of inChunks(puts, bytesOf, { maxCount: 64, bytesMax: maxInlineBytes }))
     if ((await writes.write({ compare, then })) === undefined)
@@ -96,9 +96,10 @@ export async function endWrites(
   const range = { ...pagesOf(found), limit: maxPagesAtEnd, skipCount: true }
   const { kvs: pages, more } = found.attempt > 0 ? await store.range(range) : { kvs: [], more: false }
   if (more || bytes + sum(pages.map(({ value }) => value.length)) > maxInlineBytes) return undefined
+  const ended = headForRun(world, written, run) ?? written
   return {
     compare: [writtenAt(key, stored?.modRevision ?? 0)],
-    then: await movesOf(stream, run, headForRun(world, written, run) ?? written, pages),
+    then: await movesOf(stream, run, ended, pages, (ttlMs) => parts.leases.take(ttlMs)),
     cleanUp: async () => void (await (stored && store.revokeLease(stored.lease))?.catch(() => {})),
   }
 }
@@ -109,10 +110,9 @@ async function movesOf(
   { startedMs, hasEnded, keepMs }: KeptRunState,
   current: Head,
   pages: readonly KeyValue[],
+  grant: (ttlMs: number) => Promise<number>,
 ): Promise<Operation[]> {
   const { leaseTtlMsMax } = limitsOf(store.capabilities)
-  const grant = async (ttlMs: number): Promise<number> =>
-    (await store.grantLease({ ttlMs: Math.min(Math.ceil(ttlMs), leaseTtlMsMax) })).lease
   const moved = (lease: number) =>
     pages.map(({ key, value }): Operation => ({ op: 'put', key, value, lease }))
   if (!hasEnded) {

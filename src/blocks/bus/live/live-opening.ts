@@ -23,6 +23,7 @@ import {
   headIn,
   type Index,
   indexKey,
+  isUnstarted,
   onlyGrew,
   type Part,
   superseded,
@@ -55,6 +56,7 @@ export interface Opened extends Base {
 }
 
 const maxParts = 2_000
+const maxFirstTailBytes = 1_024
 const erasedMessage = 'the live stream was erased; use another name until its retention has passed'
 
 const tooManyParts = (): Error =>
@@ -122,7 +124,10 @@ export class LiveOpening {
     if (part) index.parts.push({ ...part, step, token: head.token, start: start + tail.length })
     if (part && index.parts.length > maxParts) throw tooManyParts()
     const then: Operation[] = [{ op: 'put', key, value: withChunks(head, chunksField(tail)), lease }]
-    if (part ?? former) then.push(putJson(indexKey(id), index, lease))
+    // A head that a run has only reserved has no pages, and names no earlier ones, so `erase` need not find it.
+    const isReserved = former !== undefined && isUnstarted(former) && stored?.version === 1
+    if (part !== undefined || (former !== undefined && !isReserved))
+      then.push(putJson(indexKey(id), index, lease))
     const compare = owner.fence === undefined ? [] : [fenceCompare(owner.fence)]
     // A replaced writer may still be adding chunks. A new id tolerates that, or a fast writer could never be replaced.
     if (former === undefined || id === former.id) compare.push(writtenAt(key, stored?.modRevision ?? 0))
@@ -172,7 +177,7 @@ export class LiveOpening {
     return await this.#copy(kept.map(textOf), { former: former.id, parts }, stored)
   }
 
-  /** Writes these chunks to the pages of a new id. A workflow's stream (`isHeld`) keeps its long lease. */
+  /** Gives these chunks a new id. A few stay in its head, and more get pages. A workflow's stream (`isHeld`) keeps its long lease. */
   async #copy(texts: readonly string[], index: Index, stored: KeyValue | undefined): Promise<Base> {
     const { store, world } = this.#parts
     const signal = this.#signal
@@ -180,8 +185,9 @@ export class LiveOpening {
     const { lease, ttlMs } = await (stored && headIn(stored).isHeld
       ? store.keepLeaseAlive(stored.lease, { signal })
       : store.grantLease({ ttlMs: this.#attempt.retentionMs }, { signal }))
-    for (const page of pageWrites(id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
     const bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)
+    if (bytes <= maxFirstTailBytes) return { id, start: 0, tail: [...texts], bytes, index, lease, ttlMs }
+    for (const page of pageWrites(id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
     return { id, start: texts.length, tail: [], bytes, index, lease, ttlMs }
   }
 }

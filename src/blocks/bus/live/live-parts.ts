@@ -5,6 +5,7 @@ import type { StoreParts } from '../../../core/block/store-parts.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { liveHeadsPrefix } from '../bus-keys.ts'
+import { EndLeases } from './end-leases.ts'
 import { LiveDrafts } from './live-drafts.ts'
 import { PacedWrites } from './paced-writes.ts'
 
@@ -16,6 +17,7 @@ export interface LiveParts extends StoreParts {
   readonly pace: PacedWrites
   readonly heads: AddressedWatch
   readonly drafts: LiveDrafts
+  readonly leases: EndLeases
 }
 
 export function createLiveParts(store: Store, world: World, closing: AbortSignal): LiveParts {
@@ -32,5 +34,6 @@ export function createLiveParts(store: Store, world: World, closing: AbortSignal
     pace: new PacedWrites(world),
     heads,
     drafts: new LiveDrafts(),
+    leases: new EndLeases({ store, world }),
   }
 }
