@@ -5,6 +5,15 @@ const partTests = 'frameworks/ai/turn-parts.test.ts'
 
 export const chatMutations: readonly Mutation[] = [
   {
+    name: 'chat-sweeps-the-messages-of-an-open-turn',
+    file: 'blocks/bus/live/shared-texts.ts',
+    find: 'use.atMs + keepMs < nowMs && !(await isNeeded(use))',
+    replace: 'use.atMs + keepMs < nowMs',
+    source: 'a turn keeps its conversation through any outage',
+    test: 'frameworks/ai/long-chat.test.ts',
+    title: 'a turn keeps its conversation',
+  },
+  {
     name: 'chat-save-overtakes-an-earlier-one',
     file: 'frameworks/ai/chat-saves.ts',
     find: 'return openBefore(later, id).length === 0 ? later : undefined',

@@ -2,7 +2,13 @@
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { BlockValues } from '../../core/contracts/block-values.ts'
 import { placeholder } from '../../core/encryption/encryption.ts'
-import { directPrefix, liveHeadsPrefix, livePagesPrefix, messagesPrefix } from './bus-keys.ts'
+import {
+  directPrefix,
+  liveHeadsPrefix,
+  livePagesPrefix,
+  messagesPrefix,
+  sharedTextsPrefix,
+} from './bus-keys.ts'
 import type { Head } from './live/live-records.ts'
 
 /** A stream with one chunk, so that its reader needs no page. */
@@ -31,5 +37,7 @@ export const busValues: BlockValues = {
     { prefix: liveHeadsPrefix, summary: headSummary, isImmutable: isBeingWritten },
     { prefix: livePagesPrefix },
     { prefix: `${livePagesPrefix}*/index`, isPlain: true },
+    // It has the digest of a conversation.
+    { prefix: `${sharedTextsPrefix}series/` },
   ],
 }

@@ -39,10 +39,10 @@ export async function eraseChats(parts: ChatParts, user: string, chatId: string 
   }
   for (const key of keys) await state.change(key, () => [])
   for (const id of saves) await eraseSave(parts, id)
-  for (const id of ids) {
-    await terminateAfterSave(parts, runs, id)
-    await runs.erase(id)
-  }
+  for (const id of ids) await terminateAfterSave(parts, runs, id)
+  // Expired turns may have left some, and so may a request that has started none.
+  await records.texts.erase(user, chatId === undefined ? undefined : state.keyOf({ user, chatId }))
+  for (const id of ids) await runs.erase(id)
   // A turn that was running may have started more.
   await work.erase(user, chatId)
 }

@@ -10,7 +10,7 @@ import type { ChatReading, ChatState } from './chat-state.ts'
 import type { WhenBusy } from './conversation.ts'
 import { currentOf, endingIdOf, isOpen, type ListedTurn, maxOpenTurns, nextOf } from './turn-list.ts'
 import { reopened, stopped, type TurnList, withChange, withTurn } from './turn-list.ts'
-import { steps, type TurnInput, type TurnRecords } from './turn-records.ts'
+import { type NewTurn, steps, type TurnInput, type TurnRecords } from './turn-records.ts'
 
 /** The input of a run of `NAME.end`. With `turn` it saves that turn, and otherwise it ends the chat's hold. */
 export interface EndInput {
@@ -48,17 +48,14 @@ export class ChatOrder {
   }
 
   /**
-   * Stores a turn in one commit with its place in the list. Resolves with false if the chat has changed since the
-   * reading, or the turn exists. Throws `overloaded`.
+   * Stores a turn in one commit with its place in the list. Resolves with false if the chat or its shared
+   * messages have changed since they were read, or the turn exists. Throws `overloaded`.
    */
   async add(
     reading: ChatReading,
     turn: ListedTurn,
-    {
-      input,
-      tags,
-      whenBusy,
-    }: { readonly input: TurnInput; readonly tags: string[]; readonly whenBusy: WhenBusy },
+    { input, commit }: NewTurn,
+    { tags, whenBusy }: { readonly tags: string[]; readonly whenBusy: WhenBusy },
   ): Promise<boolean> {
     const { world, state, runs } = this.#parts
     assertRoom(reading.list)
@@ -71,7 +68,12 @@ export class ChatOrder {
       onEnd: endHook,
       delay: isRunning ? undefined : '365d',
     } as const
-    if (!(await Workflow.startWith(runs, input, options, await state.writesOf(reading, list)))) return false
+    const { compare, then } = (await state.writesOf(reading, list)).request
+    const request = {
+      compare: [...compare, ...(commit?.compare ?? [])],
+      then: [...then, ...(commit?.then ?? [])],
+    }
+    if (!(await Workflow.startWith(runs, input, options, { request }))) return false
     if (!isRunning) await this.advance(reading.key, false)
     return true
   }
@@ -198,8 +200,8 @@ export class ChatOrder {
   async #startSave(chat: string, turn: ListedTurn, isFirst: boolean): Promise<void> {
     const { state, records, endRuns } = this.#parts
     const record = await records.read(turn.id)
-    const text = JSON.stringify(record)
-    const copy = record && text.length <= maxCopyChars ? text : undefined
+    const text = record && records.copyOf(record)
+    const copy = text !== undefined && text.length <= maxCopyChars ? text : undefined
     const options = {
       id: endingIdOf(turn),
       key: record?.request.user,

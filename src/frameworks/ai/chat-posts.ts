@@ -91,10 +91,11 @@ export class ChatPosts {
       continues: false,
       sender,
     } as const
-    const input = await records.inputFor(id, request, true)
-    while ((await order.statusOf(id)) === undefined)
-      if (await order.add(await state.read(key), turn, { input, tags: [], whenBusy }))
+    for (let isRetry = false; (await order.statusOf(id)) === undefined; isRetry = true) {
+      const stored = await records.newTurn(id, request, true, isRetry)
+      if (await order.add(await state.read(key), turn, stored, { tags: [], whenBusy }))
         return { id, isNew: true }
+    }
     await order.advance(key, false)
     return { id, isNew: false }
   }
@@ -214,15 +215,15 @@ export class ChatPosts {
     const isLoaded = messages.some((message) => !sent.has(message))
     if (isLoaded) messages = await history.withUnsavedAnswers(messages, reading.list)
     if (!loads) messages = withClosedApprovals(messages)
-    const input = await records.inputFor(turn.id, { ...request, messages }, loads)
     const whenBusy = await this.#whenBusy(post, turn, reading.list)
     const isWhole = (!loads && (conversationOf !== undefined || messages.length > 1)) || undefined
     const ids = reading.list.map(({ id }) => id)
-    for (;;) {
+    for (let isRetry = false; ; isRetry = true) {
+      const stored = await records.newTurn(turn.id, { ...request, messages }, loads, isRetry)
       // A turn that was stopped early is still added, so that its question is saved.
       const isStopped = wasStoppedEarly(post, reading, previous) || undefined
       if (
-        await order.add(reading, { ...turn, isStopped, isWhole }, { input, tags: tagsOf(request), whenBusy })
+        await order.add(reading, { ...turn, isStopped, isWhole }, stored, { tags: tagsOf(request), whenBusy })
       ) {
         // Its Stop could not wait for this save, so the POST does.
         if (isStopped) await order.retrySaves(reading.key, [turn])

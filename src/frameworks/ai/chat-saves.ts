@@ -166,7 +166,7 @@ export class ChatSaves {
   /** Resolves with false if an earlier turn must be saved first. */
   async #saveLate(id: string, endingId: string, input: EndInput | undefined): Promise<boolean> {
     const { state, records, order } = this.#parts
-    const record = input?.copy === undefined ? await records.read(id) : (JSON.parse(input.copy) as TurnRecord)
+    const record = await (input?.copy === undefined ? records.read(id) : records.fromCopy(id, input.copy))
     if (record === undefined || record.saves.includes(steps.end)) return true
     const key = state.keyOf(record.request)
     if (!(await this.#hasLanded(id, key, record))) throw stillSaving()

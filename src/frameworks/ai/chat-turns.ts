@@ -56,7 +56,7 @@ class TurnPass {
     const answer: Parameters<typeof streamToPage>[2] = async (durable) => {
       const loaded = loads ? await this.#load(request) : undefined
       if (loaded !== undefined) {
-        request = { ...request, messages: await records.restore(id, 'conversation', loaded.messages) }
+        request = { ...request, messages: await records.restore(id, 'conversation', loaded) }
         await this.#saveMessage(request)
       }
       if (loaded?.isSteered === true) return emptyAnswer()
@@ -96,7 +96,10 @@ class TurnPass {
         .catch((error: unknown) => Promise.reject(finalIfRefused(error)))
       // A turn that continues a message may have an approved tool to run first.
       const givesWay = isSteered(list) && request.messages.at(-1)?.role !== 'assistant'
-      return { messages: await records.store(id, 'conversation', messages), isSteered: givesWay || undefined }
+      return {
+        ...(await records.storeLoaded(id, { ...request, messages })),
+        isSteered: givesWay || undefined,
+      }
     }
     return this.#workflow.step(
       steps.load,

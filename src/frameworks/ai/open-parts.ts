@@ -25,7 +25,7 @@ export function openParts(
   const { workflows, world } = althing
   const keepMs = durationArgument('keepFor', keepFor, 1_000)
   const state = new ChatState(althing, name, keepMs)
-  const records = new TurnRecords(althing, name, keepMs)
+  const records = new TurnRecords(althing, name, keepMs, state)
   const work = new TurnWork(althing, name)
   // Without a function, `open` only starts and reads runs.
   const turn = (workflow: WorkflowContext, input: TurnInput) => runTurn(parts, workflow, input)
@@ -67,5 +67,6 @@ export function openParts(
     close,
   }
   Workflow.beforeErase(runs, (id) => eraseTurnData(parts, id))
+  if (worker) Workflow.keepSwept(runs, { sweep: (_, nowMs, signal) => records.sweep(nowMs, signal) })
   return parts
 }

@@ -5,6 +5,7 @@ import * as current from 'althing/ai'
 import { expect, test, type TestContext } from 'vitest'
 import { sleep } from '../../../src/core/block/test-bed.test-support.ts'
 import { ChatPage } from '../../../src/frameworks/ai/chat-page.test-support.ts'
+import { historyOf, longChatOf } from '../../../src/frameworks/ai/long-chat.test-support.ts'
 import {
   call,
   finish,
@@ -122,6 +123,20 @@ test('a chat passes through an upgrade and a rollback, with a failing save and a
       isDown = false
       await sleep(world, 60_000)
       expect(saves.splice(0)).toEqual([`Re slow ${side}`, `Re after ${side}`, `Re before ${side}`])
+    }
+  })
+})
+
+test('the previous release answers turns that share their messages, and a chat outlives its erasure there', async (context) => {
+  const previous = await previousAi(context)
+  await simulateBeside(commit, context, async ({ start }) => {
+    const worker = longChatOf((await start('old', { compatibility: '0.7' })).althing, {}, previous.openChat)
+    const { pageOf } = longChatOf((await start('new')).althing, { worker: false }, current.openChat as never)
+    const page = pageOf(historyOf(30))
+    for (const text of ['one', 'two', 'three', 'four', 'five']) {
+      if (text === 'four') await worker.chat.erase('ada')
+      await page.sendMessage({ text })
+      expect(worker.answered.at(-1)).toEqual(page.messages.slice(0, -1))
     }
   })
 })

@@ -37,10 +37,11 @@ export async function olderChunks(
   head: Head,
   position: number,
   options: CallOptions,
+  limit = pagesPerRead,
 ): Promise<unknown[]> {
   const range = { key: pageKey(head.id, position + 1), end: pageKey(head.id, head.start + 1) }
   const chunks: unknown[] = []
-  for (const kv of (await store.range({ ...range, limit: pagesPerRead, skipCount: true }, options)).kvs) {
+  for (const kv of (await store.range({ ...range, limit, skipCount: true }, options)).kvs) {
     const page = pageIn(kv)
     const skipped = position + chunks.length - page.start
     if (skipped < 0) break
@@ -60,7 +61,7 @@ export async function allChunks(
 ): Promise<unknown[] | undefined> {
   let older: unknown[] = []
   while (older.length < head.start) {
-    const more = await olderChunks(store, head, older.length, options)
+    const more = await olderChunks(store, head, older.length, options, 16 * pagesPerRead)
     if (more.length === 0) return undefined
     older = older.concat(more)
   }

@@ -38,6 +38,8 @@ export interface Head extends Page {
   readonly bytes?: number | undefined
   readonly error?: string | undefined
   readonly erasedMs?: number
+  /** Set if other streams have the same pages: the key of its use in `shared-texts.ts`. */
+  readonly use?: string
   /** True while the stream has the long lease of an unfinished workflow run. False: a resumed run needs one. */
   readonly isHeld?: boolean | undefined
   /**

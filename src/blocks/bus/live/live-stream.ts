@@ -63,6 +63,7 @@ import type {
   LiveSocket,
 } from './live-types.ts'
 import { LiveWriter } from './live-writer.ts'
+import { eraseText, textKeyOf, textPlaces } from './shared-texts.ts'
 import { UiMessageEncoder } from './ui-message-encoder.ts'
 
 /** The output of one piece of work, such as a model's answer. Any process can follow it while it is written. */
@@ -181,8 +182,14 @@ export class LiveStream<Chunk = string> {
     const { store, world, closing } = this.#parts
     const key = this.#key
     closing.throwIfAborted()
-    const [stored] = await readKeys(store, [key], options)
-    if (stored === undefined) return
+    const keys = [key, ...textPlaces.map((place) => textKeyOf(key, place))]
+    const heads = await readKeys(store, keys, options)
+    for (const kv of heads) {
+      const use = kv && headIn(kv).use
+      if (kv && use) await eraseText(store, kv.key, use, options)
+    }
+    const [stored] = heads
+    if (stored === undefined || headIn(stored).use !== undefined) return
     const { id: former, attempt, token, run, isHeld } = headIn(stored)
     const hasLongLease = isHeld !== undefined || run?.isKept
     const { lease } = hasLongLease ? await store.grantLease({ ttlMs: this.#retentionMs }, options) : stored

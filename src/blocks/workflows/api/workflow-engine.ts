@@ -1,6 +1,5 @@
 import { endingWith } from '../../../core/base/ending-with.ts'
 import { anySignal } from '../../../core/base/any-signal.ts'
-import type { Expiry } from '../../../core/block/expiry.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { EraseStream } from '../../../core/block/run-output.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
@@ -13,8 +12,8 @@ import type { WorkflowDefinition } from '../engine/definition.ts'
 import { KeyRunStore } from '../adapters/keys/key-run-store.ts'
 import type { KeyedJobs } from '../storage/keyed-jobs.ts'
 import { QueuedJobs } from '../adapters/keys/queued-jobs.ts'
-import type { RunHead, UpdateReply } from '../storage/run-store.ts'
-import type { HandleParts } from './workflow.ts'
+import type { RunAdapter, RunHead, UpdateReply } from '../storage/run-store.ts'
+import type { HandleParts, Swept } from './workflow.ts'
 import { workflowOptionNames, type WorkflowOptions } from '../engine/workflow-options.ts'
 import { HeldTasks } from '../adapters/leveled/held-tasks.ts'
 import { LeveledRunStore } from '../adapters/leveled/leveled-run-store.ts'
@@ -40,9 +39,11 @@ interface Owner {
   whileOpen<T>(signal: AbortSignal | undefined, work: (either: AbortSignal) => Promise<T>): Promise<T>
 }
 
-type Swept = Pick<Expiry, 'sweep'>
-
 const sweepMs = 10_000
+
+const asSwept = (part: Pick<RunAdapter, 'sweep'>): Swept => ({
+  sweep: (_, nowMs, signal) => part.sweep(nowMs, signal),
+})
 
 /** Wires up the workflow engine of one service: the store of runs, their queues, the workers and the expiry sweeps. */
 export class WorkflowEngine {
@@ -54,6 +55,7 @@ export class WorkflowEngine {
   readonly #owner: Owner
   readonly #sweeps: readonly Swept[]
   readonly #swept = new Set<Swept>()
+  readonly #sweepsByName = new Map<string, Swept>()
 
   constructor(options: WorkflowServiceOptions, testJobs: KeyedJobs | undefined, owner: Owner) {
     const { store, world } = options
@@ -85,9 +87,7 @@ export class WorkflowEngine {
       heldLock: (key, call) => readLock(store, key, call),
     })
     this.driver = driver
-    this.#sweeps = [adapter, adapter.search].map((each) => ({
-      sweep: (_, nowMs, signal) => each.sweep(nowMs, signal),
-    }))
+    this.#sweeps = [adapter, adapter.search].map(asSwept)
     owner.held.set(driver, () =>
       endingWith(Promise.all([ownTasks?.close(), this.queues.close(), driver.close()]), async () => {
         await this.level?.close()
@@ -101,6 +101,7 @@ export class WorkflowEngine {
       openQueue: this.queues.openNotices,
       assertOpen: owner.assertOpen,
       isBusy: (queue) => driver.isBusy(queue),
+      keepSwept: (name, swept) => this.#keepSweptFor(name, swept),
       start: (path, record, writes) => driver.start(path, record, writes),
       ended: (path, signal) =>
         driver.awaiting(
@@ -159,6 +160,12 @@ export class WorkflowEngine {
     }
     this.#owner.held.set(stop, close)
     return { close, [Symbol.asyncDispose]: close }
+  }
+
+  #keepSweptFor(name: string, swept: Swept): void {
+    if (!this.#sweepsByName.has(name))
+      this.keepSwept({ sweep: async (...call) => await this.#sweepsByName.get(name)?.sweep(...call) })
+    this.#sweepsByName.set(name, swept)
   }
 
   async #ended(path: string, signal: AbortSignal): Promise<RunHead | undefined> {

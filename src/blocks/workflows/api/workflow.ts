@@ -1,3 +1,4 @@
+import type { Expiry } from '../../../core/block/expiry.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
 import {
   type Ending,
@@ -111,6 +112,8 @@ export interface ResumeOptions extends CallOptions, ResumeChoices {
   readonly result?: unknown
 }
 
+export type Swept = Pick<Expiry, 'sweep'>
+
 /** What a `Workflow` handle needs from its service. `WorkflowEngine` provides it. */
 export interface HandleParts extends UpdateParts {
   /** The key-value store, for `onEnd` hooks and for starts that actors have committed. Runs come only from `runs`. */
@@ -120,6 +123,8 @@ export interface HandleParts extends UpdateParts {
   readonly eraseStream: EraseStream | undefined
   assertOpen(): void
   isBusy(queue: string): boolean
+  /** Replaces the earlier sweep of this workflow's binding. */
+  keepSwept(name: string, swept: Swept): void
   /** Stores a new run. Returns false if its id already has one. */
   start(path: string, record: RunRecord, writes?: KeyWrites): Promise<boolean>
   /** Waits for the run's end. Resolves with `undefined` if there is no such run. */
@@ -181,6 +186,11 @@ export class Workflow<Input = unknown, Result = unknown> {
   /** @internal Lets a binding erase its own data about a run. `erase` awaits the hook before anything else. */
   static beforeErase(workflow: Workflow<never>, hook: (id: string) => Promise<void>): void {
     workflow.#beforeErase = hook
+  }
+
+  /** @internal Lets a binding delete its own expired data, whenever this process sweeps the runs. */
+  static keepSwept(workflow: Workflow<never>, swept: Swept): void {
+    workflow.#parts.keepSwept(workflow.name, swept)
   }
 
   /** @internal Starts a run in one commit with a binding's keys. Returns false if nothing was written. */
