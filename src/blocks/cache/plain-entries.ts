@@ -54,7 +54,9 @@ type Parts = Pick<SharedEntriesParts, 'store' | 'world' | 'claimTtlMs'>
 //     u/CACHE/KEY   the mark: the job of the latest write-behind value, until that is saved
 //     w/CACHE/JOB   the ticket, which permits a write-behind job's value to be shown
 //
-// Redis may evict any of them. So a claim or a tagged entry counts only while its sets list it.
+// Redis may evict any of them. So a claim or a tagged entry counts only while its sets list it. A load reads before it
+// claims, or each hit would be a script. Write-behind uses these keys too, since store keys would split the cache from
+// clients that open it without `behind`.
 export class PlainEntries<Value> implements SharedLevel<Value> {
   readonly #parts: Parts
   readonly #keys: PlainKeys

@@ -1,5 +1,6 @@
 // Implements `queue.debounce`. A key under `duplicates/` names the job that owns each debounce id. A call replaces
-// that job if it has not started, and otherwise adds a job that runs after it.
+// that job if it has not started, and otherwise adds a job that runs after it. It is a method, since an option of `add`
+// would have to work in transactions, exchanges and actors too.
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'

@@ -1,5 +1,6 @@
 // Checks option names, since a misspelt one would silently keep its default. Errors never show a value: it may be
-// secret.
+// secret. Each public call does this itself, because the wrapper that traces methods does not know which argument has
+// the options.
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from './duration-argument.ts'
 import { invalidArgument, refusal } from './errors.ts'

@@ -30,7 +30,8 @@ export function backendMarker(idParameter: string): string {
 /**
  * Cancelling a commit would make it visible without the standby. So this query cancels only statements that wait for
  * a lock, and slow `select`s that have written nothing. Behind a pooler, a statement without its marker could be any
- * slow one with the same text.
+ * slow one with the same text. PostgreSQL has no conditional cancel, so one expression checks and signals, which keeps
+ * the gap between them small.
  */
 const inspection = `select place, a.wait_event = 'SyncRep' as stalled,
   case when not (is_own and is_same) or a.wait_event = 'SyncRep' then false

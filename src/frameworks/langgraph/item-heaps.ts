@@ -1,6 +1,7 @@
 // Stores each item of a thread, such as a message, only once. Each channel has a "heap": an append-only list of
 // items, stored in segments. A checkpoint names its items by spans, so a conversation of any length is one span, and
-// an edit or a fork adds only what is new.
+// an edit or a fork adds only what is new. Only checkpoints add to a heap, since the forms that a message has in
+// writes, inputs and sends would scatter it.
 import { mapValues } from '../../core/base/map-values.ts'
 import { Item, type Tree } from './value-codec.ts'
 

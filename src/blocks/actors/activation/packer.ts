@@ -1,6 +1,7 @@
 // Packs the state of a seldom called actor into one string, because a full garbage collection stalls a host in
 // proportion to its objects. To a method, a packed actor looks like one that was unloaded and loaded again. An actor
-// with `memory` is never packed, since that may point into its state.
+// with `memory` is never packed, since that may point into its state. A call parses the whole state, since parsing each
+// field at its first use would turn plain, frozen state into getters.
 import { detached } from '../../../core/base/async-context.ts'
 import { exactJson, parseExactJson } from '../../../core/base/exact-json.ts'
 import { valueDialects } from '../../../core/contracts/values.ts'

@@ -5,6 +5,7 @@
 // - In the receiver's home: if the cursor is unchanged, add that batch to the mail, and name it in the cursor.
 //
 // A repeat, or a former owner's delivery, finds the cursor changed. An outage holds up only the channels of its home.
+// Sequence numbers would need a record for each sending actor, or would serialise a partition's commits.
 import { detached } from '../../../core/base/async-context.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { bytesFromText, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'

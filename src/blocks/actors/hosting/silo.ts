@@ -37,7 +37,10 @@ export interface SiloSettings {
   readonly instance?: string | undefined
 }
 
-/** A host during one lease. It holds the runtime's components, which reach each other through it and end with it. */
+/**
+ * A host during one lease. It holds the runtime's components, which reach each other through it and end with it. They
+ * call each other in circles, and callbacks would hide where each such call goes.
+ */
 export class Silo {
   readonly id: string
   readonly parts: ActorParts

@@ -1,6 +1,7 @@
 // Starts an attempt to write a live stream, by replacing its "head": the key with the current attempt and the newest
 // chunks. Older chunks are in "pages", and an "index" lists the "parts" that were appended (see `live-records.ts`). To
 // append, the attempt continues the stream's pages. To replace chunks, it takes a new id, and copies those that stay.
+// So `reset` always means that a client discards everything, which keeps clients simple.
 import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'

@@ -1,6 +1,8 @@
 // Runs one attempt to write a live stream. New chunks go into the "tail", a list in the stream's head key, and move
 // to a page when that is full. Each write requires the head to be as this writer left it, which fences a replaced
-// writer. An attempt that appends writes a "part", and the head names it as `writer` until that is complete.
+// writer. An attempt that appends writes a "part", and the head names it as `writer` until that is complete. A key for
+// each batch would save little, since a put on PostgreSQL costs much the same whatever its value. Followers would also
+// have to watch a range, and a fast stream would need compaction.
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import type { Addressee } from '../../../core/block/addressed-watch.ts'

@@ -1,5 +1,6 @@
 // A shared bucket stores the tokens that are left, so a larger limit alone would only refill it faster. This module
-// adds the difference once, after an operator's change. Earlier calls still count.
+// adds the difference once, after an operator's change. Earlier calls still count. If each process added it, two that
+// disagree would do so over and over.
 import { inRounds } from '../../../core/base/in-rounds.ts'
 import { isAsRead, putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import type { StoreParts } from '../../../core/block/store-parts.ts'

@@ -1,5 +1,6 @@
 // Either a run takes an update, or its caller withdraws it. Each first writes a receipt that excludes the other's
-// (docs/design/workflow-engine.md#a-failed-update-has-no-effect).
+// (docs/design/workflow-engine.md#a-failed-update-has-no-effect). A condition on the run itself would stop its running
+// steps.
 import { digestOf } from '../../../core/block/digest.ts'
 import type { InboxEntry, RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
 

@@ -181,7 +181,7 @@ export class FunctionPass {
 
   /**
    * Runs a step's code in a scope. Before Node.js 24 that slows every promise, so Althing's own code (`isLeaf`) gets
-   * none.
+   * none. Timing could not tell a nested step, since the function's own code may go on after a timer while a step runs.
    */
   inStep(step: string, isLeaf: boolean, run: () => unknown): unknown {
     this.hasRunSteps ||= !isLeaf

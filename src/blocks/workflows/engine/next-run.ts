@@ -1,5 +1,6 @@
 // Passes signals from an ending run to the next run of its id. A `signalWithStart` that a run has accepted but not
-// read acts as if it had come just after that run's end.
+// read acts as if it had come just after that run's end. The end and that start are two commits, so a parent still gets
+// the first result.
 import {
   contentOf,
   type InboxEntry,

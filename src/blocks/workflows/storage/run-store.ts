@@ -1,5 +1,6 @@
 // The contract between the workflow engine and the storage of runs. The engine knows no key, revision or table.
-// `run-store-cases.test-support.ts` is the conformance suite.
+// `run-store-cases.test-support.ts` is the conformance suite. Reads are many and narrow, because fewer, wider ones
+// would cost the hot paths a request or a key.
 //
 // A "receipt" is a marker that expires, and makes a request idempotent. An "owner" is the actor or hook that awaits a
 // run.

@@ -2,7 +2,8 @@
 // lease ids then skip ahead, so that no fencing token repeats. See
 // `docs/design/restores.md#postgresql-checks-its-timeline`.
 //
-// The state is one row of `sessions`, read as `v_known`. Its `sequence` is the WAL timeline, and its `reply` has:
+// The state is one row of `sessions`, because a new table would lock out roles that cannot create one. It is read as
+// `v_known`. Its `sequence` is the WAL timeline, and its `reply` has:
 // - `origin`, `since`: the ids of the table, database and cluster, and when the row's main facts last changed.
 // - `run`: the server's start time, and a revision with the time at which it was the newest.
 // - `isSynchronous`: whether a standby had each commit before it was acknowledged.

@@ -1,5 +1,6 @@
 // Detects a workflow function that uses a clock, randomness, a timer or I/O outside a step. While a workflow test
-// runs, the globals below are wrapped to note such a call. They still do their real work.
+// runs, the globals below are wrapped to note such a call. They still do their real work. An error instead could be
+// caught, or park the run.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import childProcess from 'node:child_process'
 import nodeCrypto from 'node:crypto'

@@ -60,7 +60,7 @@ export const inTest = new AsyncLocalStorage<true>()
 
 /**
  * Stands in for the job queues in `testWorkflow`. When the test waits and no run can move, it skips to the next
- * timer.
+ * timer. With a real queue, thirty skipped days would be millions of lease renewals.
  */
 export class SkippingJobs implements KeyedJobs {
   /** Wraps the real store, to count the workers' commits and calls in flight. */

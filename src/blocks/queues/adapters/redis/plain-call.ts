@@ -1,5 +1,6 @@
 // Encodes the calls of Redis's fast path, `scripts/plain-calls.ts`. Its arguments are the queue, an add (id, body, and
-// a key range that must be empty), a claim (worker, count), and the end of a job that the worker holds.
+// a key range that must be empty), a claim (worker, count), and the end of a job that the worker holds. They and the
+// answer are plain strings, because JSON and nested replies cost the script more time.
 import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { storeLimits } from '../../../../core/contracts/store.ts'
 import { boundArgs } from '../../../../engines/redis/command-args.ts'

@@ -1,5 +1,6 @@
 // A worker may pass on a job that it has claimed. It postpones the job, and writes an offer that others watch for.
-// The offer is only a hint. The queue still decides who runs the job, and after the delay any worker takes it.
+// The offer is only a hint. The queue still decides who runs the job, and after the delay any worker takes it. A plain
+// retry would not do, since a queue favours the same workers each time.
 //
 //   to one worker    that worker has the run in memory (sticky execution)
 //   to all workers   this one cannot replay the run, as during a deploy. If the job comes back, none has the code

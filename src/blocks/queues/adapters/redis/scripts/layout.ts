@@ -8,6 +8,7 @@ export const eventFormat = '>sBBds'
 export const maxEventBytes = 4 * 1024 * 1024
 
 // Lua for whether a caller chose the id. Althing generates numbers, UUIDs of version 7, and the ids of workflows' jobs.
+// Those stay out of the index of ids, which saves most jobs two writes.
 export const isChosenId = (queue: string, id: string): string =>
   `not (#${id} == 36 and string.find(${id}, '^%x+%-%x+%-7')) and string.find(${id}, '%D') and not string.find(${queue}, '^transactions%%2F')`
 
