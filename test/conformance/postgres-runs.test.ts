@@ -117,6 +117,18 @@ describe.skipIf(postgresUnavailable() !== undefined)('runs in tables', () => {
     expect((await flow.history('a')).steps.map(({ result }) => result)).toEqual(['a', 'b', 'c'])
   })
 
+  test("a step's commit finds a cancellation whose notice was lost", async () => {
+    const althing = await connect('unheard')
+    const ran: string[] = []
+    const cancel = `update unheard.runs set cancel = 'cancelled' where id = 'a'`
+    const flow = await holding(althing, 'unheard', async (workflow) => {
+      await workflow.step('a', async () => void (await session(cancel)))
+      await workflow.step('b', () => ran.push('b'))
+    })
+    await expect(flow.run(null, { id: 'a' })).rejects.toThrow(/cancel/)
+    expect(ran).toEqual([])
+  })
+
   test('a signal and a cancellation that come while a run is held reach it, and no other worker runs it meanwhile', async () => {
     const [althing, other, gate, ran] = [
       await connect('held'),
