@@ -3,8 +3,8 @@ import type { Clock } from '../../../core/contracts/world.ts'
 /** A job that was claimed in advance goes back to the queue if it has not started within this time. */
 export const maxBufferedMs = 100
 /**
- * The sizer plans for up to half of that time, so jobs go back only if the handlers have really slowed down. It begins
- * with less, and gains `perBusyMs` as it works, because a short sample does not show the stalls of a busy machine.
+ * The sizer plans for up to half of that time, so jobs go back only if the handlers have really slowed down. Once jobs
+ * have gone back, it plans less, and regains `perBusyMs` as it works: a short sample misses a busy machine's stalls.
  */
 const planned = { minMs: maxBufferedMs / 8, maxMs: maxBufferedMs / 2, perBusyMs: 0.02 }
 const maxPrefetch = 1_000
@@ -19,7 +19,7 @@ export class ClaimSizer {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   #jobs = 0
   #busyMs = 0
-  #plannedMs = planned.minMs
+  #plannedMs = planned.maxMs
   #countedAtMs = 0
   #finishedAtMs = -Infinity
 

@@ -38,7 +38,7 @@ test.each([
   }),
 )
 
-test('a worker claims little ahead at first, and again after it has returned jobs', () => {
+test('a worker that has returned jobs claims less ahead for two seconds', () => {
   let nowMs = 0
   const sizer = new ClaimSizer({ monotonicMs: () => nowMs })
   /** Runs jobs of one millisecond, and returns how many the worker then holds. */
@@ -49,9 +49,9 @@ test('a worker claims little ahead at first, and again after it has returned job
     }
     return 1 + sizer.prefetch(1)
   }
-  expect([heldAfter(50), heldAfter(1_000), heldAfter(1_000)]).toEqual([13, 33, 50])
+  expect(heldAfter(50)).toBe(50)
   sizer.reset()
-  expect(heldAfter(50)).toBe(13)
+  expect([heldAfter(50), heldAfter(1_000), heldAfter(1_000)]).toEqual([13, 33, 50])
 })
 
 test('jobs go back when one turns slow, and keep their order and their attempts', () =>
