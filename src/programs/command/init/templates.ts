@@ -20,7 +20,7 @@ interface Contents {
   readonly commands?: readonly string[]
 }
 
-const aiSdk = { '@ai-sdk/openai-compatible': '3.0.112', ai: '7.1.27', zod: '4.7.4' }
+const aiSdk = { '@ai-sdk/openai-compatible': '3.0.112', ai: '7.1.30', zod: '4.7.4' }
 
 export const contentsOf: Readonly<Record<Template, Contents>> = {
   shop: { folder: '.' },
@@ -28,7 +28,7 @@ export const contentsOf: Readonly<Record<Template, Contents>> = {
     folder: 'agents',
     framework: 'hono',
     assets: ['chat.html'],
-    dependencies: { ...aiSdk, '@ai-sdk/mcp': '2.0.122', '@modelcontextprotocol/server': '2.6.0' },
+    dependencies: { ...aiSdk, '@ai-sdk/mcp': '2.0.126', '@modelcontextprotocol/server': '2.6.0' },
   },
   next: {
     folder: 'next',
