@@ -1,3 +1,4 @@
+import { passOf } from '../../src/blocks/workflows/engine/function-pass.ts'
 import type { RunningStep, WorkflowContext, Workflow, WorkflowToken } from 'althing/workflows'
 import type { Answers } from './answers.ts'
 import type { Entry, Ledger, Run } from './ledger.ts'
@@ -151,7 +152,8 @@ export class Interpreter {
   }
 
   #use(name: string): void {
-    this.#works()
+    // The search for skipped cleanup lets calls return without running them.
+    if (passOf(this.#saga)?.isTrial !== true) this.#works()
     if (/^(step|child)/.test(name)) this.#run.used.add(name)
   }
 
