@@ -187,6 +187,19 @@ const oneCommit = `
       if v_request->>'queue' <> all(v_queues) then v_queues := v_queues || (v_request->>'queue'); end if;
     end loop;`
 
+/** Takes the locks of a batch's runs and of its client, in one order. */
+const lockRuns = (place: Place): string => `
+  -- The client's own lock makes a repeat wait for the first try.
+  if v_topic is not null then
+    -- An assignment starts no statement, as perform would.
+    v_locked := pg_advisory_xact_lock(least(v_topic, uuid_hash_extended(p_client, 0)));
+    v_locked := pg_advisory_xact_lock(greatest(v_topic, uuid_hash_extended(p_client, 0)));
+  else
+    perform pg_advisory_xact_lock(topic) from (
+      select ${topicOf(place, '(t->>0)')} as topic from jsonb_path_query(p_commits, 'strict $[*].topics[*]') t
+      union select uuid_hash_extended(p_client, 0) order by 1) topics;
+  end if;`
+
 /**
  * `commit_runs` applies a batch in one synchronous transaction, which is visible only once it is durable, on a
  * synchronous standby too. It locks only its own runs, unless it writes keys. It sends no `NOTIFY`, which would hold
@@ -222,17 +235,7 @@ begin
   if p_held_keys is not null then${lockStore(place)}
     v_before := v_meta.revision;
     if p_held_keys <> '[]' then perform hold_queues(p_held_keys); end if;
-  end if;
-  -- The client's own lock makes a repeat wait for the first try.
-  if v_topic is not null then
-    -- An assignment starts no statement, as perform would.
-    v_locked := pg_advisory_xact_lock(least(v_topic, uuid_hash_extended(p_client, 0)));
-    v_locked := pg_advisory_xact_lock(greatest(v_topic, uuid_hash_extended(p_client, 0)));
-  else
-    perform pg_advisory_xact_lock(topic) from (
-      select ${topicOf(place, '(t->>0)')} as topic from jsonb_path_query(p_commits, 'strict $[*].topics[*]') t
-      union select uuid_hash_extended(p_client, 0) order by 1) topics;
-  end if;
+  end if;${lockRuns(place)}
   select * into v_session from run_sessions where client = p_client;
   if v_session.sequence = p_sequence then return v_session.reply; end if;
   if v_session.sequence > p_sequence then
