@@ -165,11 +165,15 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
     const { world, warnings } = warnedWorld()
     await using althing = await open('memory:', { world: impatient(world) })
     const outbox = await althing.transactions.outbox('mails', postgres(pool))
-    await postgres(pool).transaction((db) => outbox.add(db, { topic: 't', data: 1 }))
-    proxy.leaveHalfOpen()
+    const add = (data) => postgres(pool).transaction((db) => outbox.add(db, { topic: 't', data }))
     const sent: unknown[] = []
+    await add(1)
     outbox.relay({ to: { send: ({ data }) => sent.push(data) } })
+    // Until the relay leads, a standby's check may take the silent connection, and that check reports nothing.
     await expect.poll(() => sent).toContain(1)
-    expect(warnings()).toMatch(/outbox.*no answer/)
+    proxy.leaveHalfOpen()
+    await expect.poll(warnings).toMatch(/outbox.*no answer/)
+    await add(2)
+    await expect.poll(() => sent).toContain(2)
   })
 })
