@@ -15,6 +15,7 @@ const usualFacts = {
   parkAfter: 3,
   hint: {},
   isHintInferred: false,
+  isLateBadRequest: false,
   isLimitError: false,
   lateCommit: undefined,
   nowMs: 1_000,

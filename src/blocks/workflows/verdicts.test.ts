@@ -100,6 +100,55 @@ describe('a bare 404', () => {
     }))
 })
 
+describe('a final status', () => {
+  const thrown = (status: number) => Promise.reject(Object.assign(new Error('no'), { status }))
+  const leasesOf = ({ workflows }, { age = '30d', mail, compensate = () => {}, ...options }) =>
+    workflows.open('lease', async (workflow) => {
+      await workflow.step('deposit', () => {}, { compensate })
+      await workflow.sleep('month', age)
+      await workflow.step('mail', mail, options)
+    })
+
+  test.each([thrown, answer])('after a month parks the run until it passes, and undoes nothing', (refuse) =>
+    testWorkflow(async ({ althing, sleep: pass }) => {
+      const [compensate, mail] = [vi.fn(), vi.fn((): unknown => refuse(422))]
+      const leases = leasesOf(althing, { mail, compensate })
+      await leases.start(null, { id: '1' })
+      await pass(30 * 1_440 * minuteMs + minuteMs)
+      expect([(await leases.status('1')).runState, mail.mock.calls.length]).toEqual(['parked', 1])
+      await pass('1h')
+      mail.mockImplementation(() => {})
+      await pass('6m')
+      expect((await leases.status('1')).runState).toBe('completed')
+      expect(compensate).not.toHaveBeenCalled()
+      expect(new Set(mail.mock.calls.map(([step]) => step.key)).size).toBe(1)
+    }),
+  )
+
+  test.each([
+    ['in a young run', { age: '23h', mail: () => thrown(422) }],
+    ['if it is a 402', { mail: () => answer(402) }],
+    ['with reject', { mail: () => thrown(422).catch((error) => Promise.reject(reject(error))) }],
+    ['with attempts', { mail: () => thrown(422), attempts: 3 }],
+  ])('%s rolls the run back', (_, options) =>
+    testWorkflow(async ({ althing }) => {
+      await expect(leasesOf(althing, options).run(null)).rejects.toThrow('was rolled back: mail')
+    }),
+  )
+
+  test('after a month can be caught at once, wherever the worker crashes', () =>
+    testWorkflow(
+      async ({ althing }) => {
+        const leases = althing.workflows.open('lease', async (workflow) => {
+          await workflow.sleep('month', '30d')
+          return await workflow.step('mail', () => thrown(422)).catch((error) => error.cause.status)
+        })
+        expect(await leases.run(null)).toBe(422)
+      },
+      { crashes: true },
+    ))
+})
+
 test.each([
   ['without an answer is unresolved', 504, [{ name: 'pay', reason: 'unfinished' }]],
   ['that was refused is settled', 402, undefined],
@@ -162,6 +211,32 @@ describe('without a limit of the user', () => {
       await refunds.start(null, { id: '1' })
       await pass(7 * 1_440 * minuteMs + minuteMs)
       expect((await refunds.status('1')).runState).toBe(state)
+    }),
+  )
+
+  test.each([
+    ['takes one late answer', () => {}, ['accepted', 'duplicate'], 'completed'],
+    [
+      'takes none once the run has gone past it',
+      (workflow) => workflow.step('close', () => {}),
+      ['too-late', 'too-late'],
+      'parked',
+    ],
+  ])('a token that has expired by default %s', (_, after, outcomes, state) =>
+    testWorkflow(async ({ althing: { workflows }, sleep: pass }) => {
+      let link = ''
+      const refunds = workflows.open('refund', async (workflow) => {
+        const { token, wait } = await workflow.createToken('approval')
+        link = token
+        return await wait().finally(() => after(workflow))
+      })
+      await refunds.start(null, { id: '1' })
+      await pass(7 * 1_440 * minuteMs + 30 * minuteMs)
+      const got = await Promise.all([0, 1].map((value) => workflows.resolveToken(link, value)))
+      await pass('1s')
+      const { runState } = await refunds.status('1')
+      const result = runState === 'completed' ? await refunds.result('1') : -1
+      expect([got.toSorted(), runState, result]).toEqual([outcomes, state, got.indexOf('accepted')])
     }),
   )
 })

@@ -11,7 +11,7 @@ import {
   isClientResponse,
   routeStatuses,
 } from './http-failure.ts'
-import { reject, type RetryHint, retryHintOf, withRetryHint } from './retry-errors.ts'
+import { type RetryHint, retryHintOf, withRetryHint } from './retry-errors.ts'
 import { causeOf } from './stored-error.ts'
 
 export interface Verdict extends ReportedFailure {
@@ -119,6 +119,14 @@ export function retryHintFor(error: unknown): RetryHint {
   }
 }
 
+/** Whether only its status makes an error final, and blames the request. A 402 is a decision about a payment instead. */
+export function isBadRequest(error: unknown): boolean {
+  const { reason, isOfResponse } = retryHintOf(error)
+  if (reason !== undefined && isOfResponse !== true) return false
+  const { action, status = 402, diagnosis } = judgeFailure(error)
+  return action === 'fail' && status !== 402 && diagnosis === undefined
+}
+
 /** Returns an error for a failed HTTP response. `fetch` resolves on any status, which would count as success. */
 export function responseError(result: unknown): Error | undefined {
   const http = isClientResponse(result) ? httpFailureOf(result) : undefined
@@ -127,7 +135,7 @@ export function responseError(result: unknown): Error | undefined {
   const error = Object.assign(new Error(`the HTTP response has status ${http.status}`), http)
   // The code has run to its end and the server has said no, so a step has nothing to undo.
   const action = http.status < 500 ? judgeFailure(error).action : undefined
-  if (action === 'fail') return reject(error)
+  if (action === 'fail') return withRetryHint(error, { reason: 'rejected', isOfResponse: true })
   return action === 'doubt' ? withRetryHint(error, retryHintFor(error)) : error
 }
 

@@ -7,6 +7,8 @@ import { type ResponseHeaders, retryAfterMsIn } from './http-failure.ts'
 export interface RetryHint {
   /** Set if another attempt could not help. */
   readonly reason?: 'rejected' | 'expired' | undefined
+  /** Set if the `reason` is only the status of a response that the code has returned. */
+  readonly isOfResponse?: true | undefined
   readonly delayMs?: number | undefined
   /** The server's `Retry-After`. It lengthens the backoff, but does not shorten it. */
   readonly minDelayMs?: number | undefined

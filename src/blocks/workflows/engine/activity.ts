@@ -12,11 +12,22 @@ import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { warnOnce } from '../../../core/contracts/known-options.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { isClientResponse, statusIn } from '../../../core/retries/http-failure.ts'
-import { judgeFailure, retryHintFor, unlessFailedResponse } from '../../../core/retries/judge-failure.ts'
+import {
+  isBadRequest,
+  judgeFailure,
+  retryHintFor,
+  unlessFailedResponse,
+} from '../../../core/retries/judge-failure.ts'
 import { listWaiter, refusalIn, refusalWait } from '../../../core/retries/refusal-wait.ts'
 import { reject, retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
-import { decideAfterFailure, defaultParkAfter, type FailureFacts, runFacts } from '../model/after-failure.ts'
+import {
+  decideAfterFailure,
+  defaultParkAfter,
+  type FailureFacts,
+  longRunMs,
+  runFacts,
+} from '../model/after-failure.ts'
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import { jsonText } from '../model/json-text.ts'
 import { type Attempts, isCommit, isWorkflow, placeOf, type StepRecord } from '../model/run-record.ts'
@@ -276,6 +287,7 @@ export class Activity {
       parkAfter: this.#deps.definition.options.parkAfter,
       hint: refusalWait(world, refused, limits) ?? retryHintFor(error),
       isHintInferred: ownHint.reason === undefined && ownHint.isDoubtful === undefined,
+      isLateBadRequest: isBadRequest(error) && world.clock.wallMs() - record.timing.startMs > longRunMs,
       isLimitError: isLimitError(error),
       nowMs: world.clock.wallMs(),
       jitter: world.random.float(),

@@ -24,6 +24,7 @@ const parkedMessages = {
   input: 'a workflow is parked because its schema refuses its stored input',
   facts: 'a workflow is parked because its code now computes other values than it has sent',
   version: 'a workflow is parked because no worker has its version',
+  token: 'a workflow is parked because its token has had no answer for 7 days',
   bug: 'a workflow is parked by an error in its code; deploy a fix to resume it',
 }
 
@@ -141,8 +142,15 @@ export class FunctionErrors {
     const signalWait = updateIdIn(wait?.result) === undefined ? wait?.name : undefined
     const skipAdvice = signalWait ? `. If the signal "${signalWait}" was malformed, skip drops it` : ''
     const isPastWait = replay.isPastWaitError(error) || undefined
-    journal.lifecycle.suspend(text + rejectAdvice + skipAdvice, { stack, isPastWait, signalWait })
-    this.#logSuspension('bug', error)
+    const expiredWait =
+      isStepError(error) && error.code === 'timeout' ? String(error.details?.['step']) : undefined
+    journal.lifecycle.suspend(text + rejectAdvice + skipAdvice, {
+      stack,
+      isPastWait,
+      signalWait,
+      expiredWait,
+    })
+    this.#logSuspension(expiredWait === undefined ? 'bug' : 'token', error)
   }
 
   #logSuspension(cause: keyof typeof parkedMessages, error: unknown): void {
@@ -151,20 +159,25 @@ export class FunctionErrors {
     const log = (): void => {
       if (!isRepeat) failures.log('error', parkedMessages[cause], error)
     }
-    if (cause !== 'bug' || !replay.hasCaughtUp) this.#logMisfit = log
+    if ((cause !== 'bug' && cause !== 'token') || !replay.hasCaughtUp) this.#logMisfit = log
     else log()
   }
 
   /** The function has not caught a step's failure. Some steps are then retried, and the function is replayed. */
   #failAtStep(error: AlthingError): void {
     const { journal, task, failures } = this.#deps
-    const { lifecycle, record } = journal
+    const { lifecycle } = journal
     const name = String(error.details?.['step'])
     const isRetried = lifecycle.retryUncaught(name)
-    if (!isRetried || record.status.isFinal === true) this.#logUncaught(name)
+    if (!isRetried || this.#showsAsParked(name)) this.#logUncaught(name)
     if (isRetried) return task.yield()
     const cause = storedError(error.cause ?? error)
     lifecycle.failFunction({ error: failures.describe(error).error, stack: undefined, cause }, name)
+  }
+
+  #showsAsParked(name: string): boolean {
+    const { record, history } = this.#deps.journal
+    return record.status.isFinal === true || history.get(name)?.isOverdue === true
   }
 
   /** Only for ordinary steps. A child logs its own failure, and a wait's timeout is the code's decision. */
@@ -172,7 +185,7 @@ export class FunctionErrors {
     const { record, history } = this.#deps.journal
     const step = history.get(name)
     if (!isWorkflow(record) || step?.kind !== 'step') return
-    if (step.isDeclined === true && record.status.isFinal !== true) return
+    if (step.isDeclined === true && !this.#showsAsParked(name)) return
     const error = Object.assign(new Error(step.error), { stack: step.stack })
     this.#deps.failures.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
   }

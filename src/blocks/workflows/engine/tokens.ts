@@ -9,6 +9,8 @@ import type { Call } from './calls.ts'
 import type { Components } from './components.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { pathOf, placeOf, type RunRecord } from '../model/run-record.ts'
+import { changeRun } from '../repair/operator-actions.ts'
+import { requireKey } from '../storage/value-coders.ts'
 import { sendSignal, sentIdOf } from './signals.ts'
 import { valueIn } from '../model/values.ts'
 
@@ -87,6 +89,13 @@ export async function resolveToken(
     if ((await sendSignal(parts, path, answer, options).catch(ifError('not-found'))) === 'accepted')
       return 'accepted'
   }
+  if (issued && record.status.bug?.expiredWait !== undefined) {
+    await requireKey(parts.encryption)
+    if (await changeRun(parts, path, options, (run) => run.answerLate(name, value))) return 'accepted'
+  }
+  // A late answer leaves no receipt, but its wait has failed once.
+  const wait = issued && answeredWait((await runs.outline(path, options))?.record ?? record, name)
+  if (wait?.failedAt !== undefined) return 'duplicate'
   if (!(await runs.hasReceipt(used))) return issued ? 'too-late' : 'unknown'
   return (await runs.hasReceipt(expired)) ? 'too-late' : 'duplicate'
 }

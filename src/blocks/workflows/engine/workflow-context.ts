@@ -114,7 +114,7 @@ export interface CleanupOptions extends Pick<StepOptions, 'backoff' | 'timeout'>
 
 /** Options for `workflow.createToken`. */
 export interface WorkflowTokenOptions {
-  /** How long the token takes an answer, counted from its creation. Default `'7d'`, after which an uncaught `timeout` parks the run. */
+  /** How long the token takes an answer, counted from its creation. Default `'7d'`, after which an uncaught `timeout` parks the run until the answer comes. */
   readonly timeout?: Duration
 }
 

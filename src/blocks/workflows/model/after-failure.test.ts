@@ -54,6 +54,7 @@ function generate(seed: number): FailureFacts {
     parkAfter: pick(undefined, undefined, 3),
     hint: Object.freeze(pick(...hints)),
     isHintInferred: chance(0.5),
+    isLateBadRequest: chance(0.4),
     isLimitError: chance(0.1),
     lateCommit: chance(0.2) ? pick('unchecked', 'impossible', 'unknown') : undefined,
     nowMs,
@@ -99,9 +100,22 @@ test.each<[title: string, given: Claim, then: Claim]>([
     (_, d) => !fails(d),
   ],
   [
-    'rejected work is not retried, unless it may have committed',
-    (f) => f.hint.reason === 'rejected' && f.lateCommit !== 'unknown',
+    'rejected work is not retried, unless it may have committed or is a late bad request',
+    (f) => f.hint.reason === 'rejected' && f.lateCommit !== 'unknown' && !f.isLateBadRequest,
     (_, d) => !retries(d) && d.retryAtMs === undefined,
+  ],
+  [
+    'a late bad request without a chosen limit is thrown at once, and retried if uncaught',
+    ({ options, run, step, ...f }, d) =>
+      f.isLateBadRequest &&
+      f.hint.reason === 'rejected' &&
+      options.isOpenEnded === true &&
+      (options.waitMs ?? options.retryForMs ?? step.lock) === undefined &&
+      run.isWorkflow &&
+      run.isRunning &&
+      !(run.isFinal || run.isParked || step.isInternal || step.isBranch) &&
+      fails(d),
+    (_, d) => d.isOverdue && d.retryAtMs !== undefined,
   ],
   [
     'a SQL step fails only if no attempt can commit later',

@@ -32,6 +32,8 @@ export interface FailureFacts {
   readonly hint: RetryHint
   /** True unless the user's code has refused explicitly. An HTTP status says nothing of the step's earlier calls. */
   readonly isHintInferred: boolean
+  /** True if a status such as 400 blames the request, in a run that is older than `longRunMs`. */
+  readonly isLateBadRequest: boolean
   /** True if the attempt has exceeded a limit of Althing, such as the size of a result. */
   readonly isLimitError: boolean
   /** For a SQL step: whether one of its attempts can still commit. */
@@ -80,6 +82,7 @@ export const failureTable: readonly Row[] = [
 ]
 
 export const defaultParkAfter = 25
+export const longRunMs = 86_400_000
 /** For work that must succeed. It has more attempts, and short delays let it park within minutes. */
 export const shortBackoff = { minMs: 200, maxMs: 30_000 }
 const overdueBackoff = { minMs: 300_000, maxMs: 300_000 }
@@ -110,7 +113,8 @@ export function decideAfterFailure(facts: FailureFacts): FailureDecision {
     isDeclined: isRejected && !facts.isHintInferred,
     isCertain: hadNoEffect || facts.lateCommit === 'impossible',
   }
-  return { ...decision, report: reportOf(decision, facts, situation) }
+  const report = reportOf(decision, facts, situation)
+  return { ...decision, report, isOverdue: decision.isOverdue || situation.parksIfUncaught }
 }
 
 function reportOf(
@@ -149,8 +153,12 @@ function situationOf(facts: FailureFacts) {
   const retry = nextRetry(facts, limits, maxAttempts, isRejected)
   const mayRetry = retry.backoffEndMs !== undefined
   const isTransient = !isRejected && !isLimitError && (mustSucceed || limits.attempts > 1)
+  // A bug or bad data may be the cause, which must not end or undo days of work.
+  const parksIfUncaught =
+    facts.isLateBadRequest && isRejected && isCatchable && hasNoLimit && run.isRunning && !run.isFinal
   return {
-    retry,
+    retry: parksIfUncaught ? { ...retry, uncaughtRetryAtMs: retry.slowRetryAtMs } : retry,
+    parksIfUncaught,
     mayRetry,
     isRejected,
     hadNoEffect,

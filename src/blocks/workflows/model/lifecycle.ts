@@ -521,6 +521,17 @@ export class Lifecycle {
     return work?.unended === undefined ? true : 'interrupt'
   }
 
+  /** Answers the expired `token` for which the run is suspended. Returns false if the run has gone past it. */
+  answerLate(token: string, result: string): boolean {
+    const { status, steps } = this.#record
+    const wait = this.#history.get(status.bug?.expiredWait ?? '')
+    if (status.state !== 'running' || wait?.token !== token || wait.failedAt !== steps.length) return false
+    this.#reopen(wait)
+    this.#change(wait, { state: 'done', result, endMs: this.#nowMs })
+    this.#setTrouble({ bug: undefined })
+    return true
+  }
+
   /** An operator lets the run go on with the changed facts that suspend it. Returns false if there are none. */
   accept(): boolean {
     const record = this.#record

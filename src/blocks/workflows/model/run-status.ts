@@ -61,6 +61,8 @@ export interface Bug {
   readonly signalWait?: string | undefined
   /** With `signalWait`: the id of a signal that the schema refuses. That signal is still in the inbox. */
   readonly refusedSignal?: string | undefined
+  /** The wait for a token that has expired by default. The run still takes its answer. */
+  readonly expiredWait?: string | undefined
   /** True if the error refused a wait whose time had passed. See `Replay.wasPassedOver`. */
   readonly isPastWait?: true | undefined
 }

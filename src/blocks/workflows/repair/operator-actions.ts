@@ -205,7 +205,7 @@ export function stepNamed({ steps }: RunRecord, name: string): StepRecord {
 }
 
 /** Stores what `decide` changes in an open run, and wakes the run. */
-async function changeRun(
+export async function changeRun(
   parts: RunParts,
   path: string,
   options: CallOptions | undefined,
