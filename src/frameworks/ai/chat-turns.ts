@@ -152,7 +152,8 @@ class TurnPass {
     const { state, records, order } = this.#parts
     const { id } = this.#workflow
     try {
-      if (this.#pass.isDry) return
+      // A replay that has ended short of its history saves nothing. It is about to be parked, which the page must hear.
+      if (this.#pass.isDry || this.#pass.unreachedSteps.size > 0) return
       await this.#pass.flushOutput()
       await state.change(this.#key, (list) =>
         list.some((turn) => turn.id === id && turn.state === 'running')

@@ -276,8 +276,9 @@ test('Stop during the words warns of no step that has finished', async () => {
 
 test('a replay that lacks a tool parks its turn, and tells the page', async () => {
   let name = 'look'
-  const model = modelOf((request) => {
-    if (roundOf(request) === 0) return [...text('a b '), call('1', 'look'), finish('tool-calls')]
+  const model = modelOf(function* (request) {
+    yield* text('a b ')
+    if (roundOf(request) === 0) return yield* [call('1', 'look'), finish('tool-calls')]
     name = 'find'
     throw refusal(503)
   })
@@ -296,6 +297,24 @@ test('a replay that lacks a tool parks its turn, and tells the page', async () =
     'parked',
     expect.stringContaining('does not match'),
   ])
+}, 30_000)
+
+test('a replay that stops short of its history parks its turn, and tells the page', async () => {
+  let isSpent = false
+  const model = modelOf(function* (request) {
+    yield* text('a b ')
+    if (roundOf(request) === 0) return yield* [call('1', 'look'), finish('tool-calls')]
+    isSpent = true
+    throw refusal(503)
+  })
+  const tools = { look: toolOf(() => 1) }
+  const { page, endings } = await chatOf({
+    answer: ({ durable }) =>
+      streamText(durable({ model, tools, prompt: 'Hi', stopWhen: () => isSpent })).toUIMessageStream(),
+    onError: (_, { state }) => state,
+  })
+  await page.sendMessage({ text: 'Hi' })
+  expect([page.error?.message, endings]).toEqual(['parked', []])
 }, 30_000)
 
 test('durable keeps the types of the tools beside a transform', () => {
