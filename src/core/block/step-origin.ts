@@ -30,6 +30,13 @@ export interface StepLife {
   touch(this: void): void
   /** The step has sent a request, and only waits for its provider until the next `touch`. */
   awaitReply(this: void): void
+  /** A model has sent a part of its reply. If a serverless call is too short for the rest, the step is not repeated. */
+  generated(this: void): void
+  /**
+   * After a brief failure, the step's retry continues this call of the workflow's function, unless a replay has been
+   * requested. If `signal` fires during the wait, the next attempt starts at once, and must then give up.
+   */
+  retryInPlace(this: void, signal: AbortSignal | undefined): void
   /**
    * The step has stored a state from which its next attempt resumes. If nothing is in flight (`isAtRest`), and a
    * serverless call has too little time left, the step's signal fires. The step must then throw the signal's reason.

@@ -57,8 +57,9 @@ export interface Shifts {
 /** Work that was cut off this often, each time after a whole call without progress, is assumed never to fit. */
 export const maxOverruns = 3
 
-export function neverFits(what: string, { lengthMs }: Shifts): string {
-  const advice = 'split it, store its progress, give work() more time, or run it on a resident worker'
+const usualAdvice = 'split it, store its progress, give work() more time, or run it on a resident worker'
+
+export function neverFits(what: string, { lengthMs }: Shifts, advice = usualAdvice): string {
   return `${what} does not finish within the ${Math.round(lengthMs)} ms of a call of work(); ${advice}`
 }
 

@@ -1,4 +1,5 @@
 import { textHash } from '../base/text-hash.ts'
+import { maxOverruns } from '../contracts/shifts.ts'
 import type { Clock } from '../contracts/world.ts'
 
 /** What a job or step stores about the calls of `work()` that have cut it off. */
@@ -11,14 +12,16 @@ export interface Overruns {
 
 export interface MeterHost {
   readonly clock: Clock
-  /** Whether this is about all the time that a call can give. */
-  isWholeCall(ms: number): boolean
+  /** Whether this is about all the time that a call can give, or at least this `share` of it. */
+  isWholeCall(ms: number, share?: number): boolean
   /** Notes that the attempt has run for up to this long without a checkpoint. */
   learn(ms: number, hasEnded: boolean): void
 }
 
 /** What a cut-off counts. Even the smaller ones add up, so that no work is paid for again and again without end. */
 const weights = { wholeCall: 1, lateStart: 1 / 8, unanswered: 1 / 64 }
+/** After this share of a call, another one would give a model's reply hardly more time. */
+const fullShare = 0.9
 
 /** Measures one attempt of a step, job or cron run in a serverless client, and judges it if the call ends first. */
 export class AttemptMeter {
@@ -30,6 +33,8 @@ export class AttemptMeter {
   #sinceMs: number
   #pauses = 0
   #isUnanswered = false
+  /** The working time at the last part of a model's reply. */
+  #generatedMs = 0
   #hasCheckpoint = false
   #reports = 0
   #landmark: number | undefined
@@ -68,6 +73,16 @@ export class AttemptMeter {
     this.#isUnanswered = false
   }
 
+  /** A model has sent a part of its reply, for which a repeat would pay again. */
+  generated(): void {
+    this.#generatedMs = this.#tick()
+  }
+
+  /** True if a model was still writing in the later half of the attempt, so it is slow rather than stuck. */
+  get isGenerating(): boolean {
+    return this.#generatedMs > this.#tick() / 2
+  }
+
   /** The attempt has stored a state from which the next one resumes. */
   checkpoint(): void {
     this.#learn(false)
@@ -93,6 +108,11 @@ export class AttemptMeter {
     const { overruns = 0, landmark } = this.#before
     if (this.hasProgressed) return { overruns: undefined, landmark: this.#landmark }
     if (this.#pauses > 0) return this.#before
+    // A reply that has outlasted a whole call gets another only if that may be notably longer.
+    if (this.isGenerating && this.hasHadWholeCall) {
+      const tries = this.#host.isWholeCall(this.#tick(), fullShare) ? 1 : 2
+      return { overruns: overruns + maxOverruns / tries, landmark }
+    }
     const cause = this.#isUnanswered ? 'unanswered' : this.hasHadWholeCall ? 'wholeCall' : 'lateStart'
     return { overruns: overruns + weights[cause], landmark }
   }

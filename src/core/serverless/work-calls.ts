@@ -82,7 +82,7 @@ export class WorkCalls implements Shifts {
     const callMs = this.#callMs
     const host = {
       clock: this.#world.clock,
-      isWholeCall: (ms: number) => ms >= (1 - freshShare) * this.#callMs,
+      isWholeCall: (ms: number, share = 1 - freshShare) => ms >= share * this.#callMs,
       // Code that ignores its signal may end long after a freeze.
       learn: (ms: number, hasEnded: boolean) => this.#durations.learn(work, Math.min(ms, callMs), hasEnded),
     }

@@ -63,7 +63,7 @@ export interface ChatEnding<Message extends UIMessage = UIMessage, Context = und
 export interface ChatOptions<Message extends UIMessage = UIMessage, Context = undefined>
   extends Pick<DurableStreamOptions, 'budget' | 'onError'>,
     Pick<WorkflowOptions, 'perKey' | 'replace'> {
-  /** Returns the stream for the page. It runs again after a crash or a failed model call, so put its writes in steps. */
+  /** Returns the stream for the page. It runs again after a crash or a broken reply, so put its writes in steps. */
   answer(this: void, turn: ChatTurn<Message, Context>): AnswerStream | PromiseLike<AnswerStream>
   /** Saves the answer, at every ending. A chat's saves go in order. One is repeated if it throws or its process dies. */
   onEnd?(this: void, ending: ChatEnding<Message, Context>): unknown

@@ -27,6 +27,9 @@ interface Caller {
   readonly silenceMs: number
 }
 
+/** After only these parts, another attempt can continue the same stream. */
+const wordless: readonly Part['type'][] = ['stream-start', 'response-metadata', 'raw', 'ping']
+
 /** Recognizes our wrappers by identity, since the application may copy one with `...` and change its methods. */
 const durableModels = new WeakSet<object>()
 
@@ -83,25 +86,32 @@ async function streamStored({ turn, model, silenceMs }: Caller, request: Request
 function streamThrough({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Request): Promise<Streamed> {
   const started = Promise.withResolvers<Streamed>()
   let output: ReadableStreamDefaultController<Part> | undefined
-  // The parts that wait until the reply is stored. Absent in a replay, which makes no attempt.
+  // The parts that wait until the reply is stored. Absent until an attempt has succeeded, and so in a replay.
   let heldParts: Part[] | undefined
   const stream = new ReadableStream<Part>({
     start: (controller) => void (output = controller),
     cancel: () => (output = undefined),
   })
-  const call: Provider['call'] = (step, attemptRequest) => {
+  const call: Provider['call'] = async (step, attemptRequest) => {
     const waiting: Part[] = []
-    heldParts = waiting
+    const hasStarted = provider.answer !== undefined
     const onStart: PartReader['onStart'] = (streamed) => {
-      provider.answer = { wasAwaited: pipe.isAwaiting(request) }
+      provider.answer ??= { wasAwaited: pipe.isAwaiting(request) }
       started.resolve({ ...streamed, stream })
     }
     const onPart = (part: Part): void => {
-      if (waiting.length > 0 || mustWait(part)) waiting.push(part)
-      else output?.enqueue(part)
+      if (waiting.length > 0 || mustWait(part)) return void waiting.push(part)
+      provider.hasSpoken ||= !wordless.includes(part.type)
+      if (!hasStarted || part.type !== 'stream-start') output?.enqueue(part)
     }
     pipe.onAttempt()
-    return new ModelStream(step, attemptRequest, silenceMs).read(model, { onStart, onPart, isExact: true })
+    const reply = await new ModelStream(step, attemptRequest, silenceMs).read(model, {
+      onStart,
+      onPart,
+      isExact: true,
+    })
+    heldParts = waiting
+    return reply
   }
   const provider: Provider = { isStreaming: true, call }
   const end = (parts: readonly Part[]): void => {

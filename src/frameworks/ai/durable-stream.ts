@@ -19,7 +19,7 @@ import type { Pipe } from './turn.ts'
 import { continuedBy, messageOf } from './ui-message.ts'
 
 /**
- * Sends your own UI message stream to a live stream, and returns its message. After a crash or a failed model call,
+ * Sends your own UI message stream to a live stream, and returns its message. After a crash or a broken reply,
  * `answer` runs again: stored calls return at once, and the page gets only what it lacks. `openChat` is built on it.
  * @throws The error of a model call that has failed for good, or the text of any other `error` chunk.
  *

@@ -107,11 +107,12 @@ export function durableTool(turn: Turn, toolName: string, tool: Tool, parts: Too
   return { ...marked, inputSchema: inputs?.schema ?? tool.inputSchema, execute } as Tool
 }
 
-/** A sub-agent's words reach the page as snapshots, which replace each other. So a retry has nothing to take back. */
+/** While a page waits, a sub-agent's model calls are side calls. If one fails, the parent's model hears it and goes on. */
 function subAgentParts(turn: Turn, call: ToolCall, { makeDurable }: ToolParts): SubAgentParts {
-  const { workflow, pass, budget, modelStep, onApproval, approvalTimeout } = turn
+  const { workflow, pass, budget, onApproval, approvalTimeout } = turn
+  const modelStep = turn.pipe ? { ...turn.modelStep, attempts: undefined } : turn.modelStep
   const onFailure = (error: unknown): void => void (parts.failure = error)
-  const pipe = turn.pipe && { onAttempt() {}, onReply() {}, onFailure, isAwaiting: () => true }
+  const pipe = turn.pipe && { onAttempt() {}, onReply() {}, onFailure, isAwaiting: () => false }
   const scope = nameOf(stepNameOf(turn, call))
   const agent = { workflow, pass, budget, modelStep, onApproval, approvalTimeout, pipe, scope }
   const parts: SubAgentParts = { durable: makeDurable(agent) }

@@ -5,7 +5,7 @@ import { Budget, type ModelRequest } from '../../blocks/resilience/budgets/budge
 import type { RunningStep, WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
 import { isError } from '../../core/base/any-realm.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
-import { leafStep, withEffect } from '../../core/block/step-origin.ts'
+import { leafStep, stepLife, withEffect, type WithStepLife } from '../../core/block/step-origin.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
 import { thrownBy } from '../agents/tool-step.ts'
@@ -21,8 +21,10 @@ export interface Provider {
   readonly isStreaming: boolean
   /** One real call. `request` has the step's idempotency key, and a signal that ends with the attempt. */
   call(step: RunningStep, request: AttemptRequest): Promise<StoredReply>
-  /** Set once words may have passed to the SDK, which cannot take them back. `wasAwaited` was `isAwaiting` then. */
+  /** Set once the SDK has the reply's stream. `wasAwaited` was `isAwaiting` then. */
   answer?: { readonly wasAwaited: boolean | undefined }
+  /** True once words have passed to the SDK, which cannot take them back. */
+  hasSpoken?: boolean
 }
 
 /** One call of the model, across the attempts that this pass makes. */
@@ -35,6 +37,7 @@ interface ModelCall {
   lastFailure?: { readonly error: unknown }
 }
 
+const subAgentAdvice = '. A tool that calls a model can be a subAgent, or can use the model without durable()'
 const noTokens = { inputTokens: { total: 0 }, outputTokens: { total: 0 } }
 /** Ends the SDK's loop, so that the turn of a steering message can begin. */
 const emptyReply: StoredReply = {
@@ -56,33 +59,38 @@ export async function modelStep(turn: Turn, request: Request, provider: Provider
     if (reply.model === emptyReply.model) pipe?.onSteered?.()
     return reply
   } catch (error) {
+    if (isAlthingError(error) && error.details?.['outerStep'] !== undefined) error.message += subAgentAdvice
     if (pipe === undefined) throw error
     // The step has failed for good, so the replay that its attempts have asked for is not needed.
     pass?.withdrawReplay(call)
-    if (isAlthingError(error, 'invalid-argument') || !isSideCall(call)) pipe.onFailure(error)
+    const endsStream = !isSideCall(call) || (turn.scope !== undefined && provider.isStreaming)
+    if (endsStream || isAlthingError(error, 'invalid-argument')) pipe.onFailure(error)
     // The application gets the provider's own error, as it does without Althing.
     throw call.lastFailure === undefined ? thrownBy(error) : call.lastFailure.error
   }
 }
 
 /** The step's code. */
-async function runAttempt(call: ModelCall, step: RunningStep): Promise<StoredReply> {
+async function runAttempt(call: ModelCall, step: RunningStep & WithStepLife): Promise<StoredReply> {
   const { turn, request, provider } = call
   const { pass, pipe } = turn
+  step[stepLife]?.().retryInPlace(request.abortSignal)
   // A replay mutes callbacks such as `onChunk`. This call is real, so its chunks must reach them.
   turn.callbacks?.endReplay()
   const linked = new LinkedSignal([step.signal, request.abortSignal])
   const headers = { 'idempotency-key': step.key, ...request.headers }
   try {
+    request.abortSignal?.throwIfAborted()
     if (provider.isStreaming && (await pipe?.isSteered?.(request))) return (pipe?.onAttempt(), emptyReply)
     const reply = await send(call, step, { ...request, headers, abortSignal: linked.signal })
     return (pass?.storable(reply) ?? reply) as StoredReply
   } catch (error) {
-    // The application's stream may have received this attempt's text. So the retry needs a new stream, from a replay.
-    if (pipe !== undefined) pass?.requestReplay(call)
+    const isAborted = request.abortSignal?.aborted === true
+    // A stream that has this attempt's words, or that is aborted, is of no use to a retry. A replay makes a new one.
+    if (pipe !== undefined && (provider.hasSpoken === true || isAborted)) pass?.requestReplay(call)
     call.lastFailure = { error }
     // `reject` marks the error as final. With a pipe, a reason that is no `Error` must reach the application unchanged.
-    const mustNotRetry = request.abortSignal?.aborted === true && (pipe === undefined || isError(error))
+    const mustNotRetry = isAborted && (pipe === undefined || isError(error))
     throw mustNotRetry ? reject(error as Error) : finalIfRefused(error)
   } finally {
     linked.abort()
@@ -99,7 +107,9 @@ async function send(call: ModelCall, step: RunningStep, request: AttemptRequest)
     try {
       return await (budget ? Budget.callModel(budget, costOf(step, call.request), sendNow) : sendNow())
     } catch (error) {
-      if (!hasSent || request.abortSignal.aborted || pass === undefined || !isSideCall(call)) throw error
+      // The limit on silence is only our guess, so it ends no call. The step's next attempt doubles it.
+      const isOfProvider = hasSent && !isAlthingError(error, 'timeout')
+      if (!isOfProvider || request.abortSignal.aborted || pass === undefined || !isSideCall(call)) throw error
       const retry = () =>
         untilRetry(pass.world.timers, turn.retries, { error, failures }, request.abortSignal)
       if (provider.answer !== undefined || !(await retry())) throw reject(error as Error)
@@ -110,7 +120,7 @@ async function send(call: ModelCall, step: RunningStep, request: AttemptRequest)
 
 /**
  * Whether the call fails as it does without Althing, instead of outlasting an outage. In a stream, that is one whose
- * reply the stream does not show. Elsewhere it is one with a `timeout`, which each replay would start again.
+ * reply the stream does not show, or a sub-agent's. Elsewhere it is one with a `timeout`, which a replay starts again.
  */
 function isSideCall({ turn: { pipe, retries, modelStep }, request, provider }: ModelCall): boolean {
   if (modelStep?.attempts !== undefined) return false

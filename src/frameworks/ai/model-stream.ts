@@ -91,6 +91,7 @@ export class ModelStream {
     if (part.type === 'error') this.#stopped.abort(errorOf(part.error))
     this.#stopped.signal.throwIfAborted()
     this.#restartSilenceTimer()
+    this.#life.generated()
     // A step that does not watch for its cancellation learns of it through a heartbeat.
     if (!this.#life.hearsCancel) this.#step.heartbeat()
   }

@@ -38,6 +38,8 @@ export class PageStream implements PassWatcher {
   #bytes = 0
   #storedReplies = 0
   #hasNewData = false
+  /** The time of the last retry that the page was told of. */
+  #retryAtMs: number | undefined
 
   constructor(pass: FunctionPass, live: LiveStream<Chunk>, onError: DurableStreamOptions['onError']) {
     this.#pass = pass
@@ -136,11 +138,21 @@ export class PageStream implements PassWatcher {
     if (this.#hasNewData) await this.#output.flush()
   }
 
+  retrying(trouble: Trouble): void {
+    this.#tell(trouble)
+  }
+
   /** Called when the workflow's function has returned or must wait. */
   async resting(trouble: Trouble | undefined): Promise<void> {
     this.#snapshots.flush()
-    if (trouble !== undefined && !this.hasError) this.#output.add(this.#noticeOf(trouble))
+    if (trouble !== undefined) this.#tell(trouble)
     await this.#output.close()
+  }
+
+  #tell(trouble: Trouble): void {
+    const isKnown = trouble.retryAtMs !== undefined && trouble.retryAtMs === this.#retryAtMs
+    this.#retryAtMs = trouble.retryAtMs
+    if (!isKnown && !this.hasError) this.#output.add(this.#noticeOf(trouble))
   }
 
   /** The chunk that reports trouble. An `error` chunk ends the response, so a retry is a transient data part. */

@@ -75,7 +75,7 @@ test('with a crash at each commit, two sub-agents keep their own replies, and ea
     expect([keys.size, inner.doStreamCalls.length <= 6]).toEqual([2, true])
   }, true))
 
-test('a sub-agent streams into its call and stops with its parent', async () => {
+test('a sub-agent streams into its call, and after Stop its fragment is no result', async () => {
   const { model } = slowModel()
   const { page, send, endings } = await chatOf({
     answer: answerWith(callingModel(call('1', 'ask')), { tools: { ask: agentOf(model) } }),
@@ -84,18 +84,55 @@ test('a sub-agent streams into its call and stops with its parent', async () => 
   await expect.poll(() => resultsOf(page.lastMessage)).toEqual([['Hel']])
   await Promise.all([send('DELETE'), sent])
   await expect.poll(() => model.doStreamCalls[0]?.abortSignal?.aborted).toBe(true)
-  expect(resultsOf(endings[0]?.message)).toEqual([['Hel']])
+  expect([lastOf(page), outline(endings[0]?.message as UIMessage)]).toEqual([
+    ['1 output-error'],
+    ['1 output-error'],
+  ])
 })
 
-test("the parent's model hears why a sub-agent has failed", async () => {
-  const ask = agentOf(
-    modelOf(() => {
-      throw failure(400)
-    }),
-  )
-  const { page } = await chatOf({ answer: answerWith(callingModel(call('1', 'ask')), { tools: { ask } }) })
+test.each([
+  [400, 1],
+  [403, 1],
+  [503, 3],
+])("the parent's model hears of a sub-agent's %i after %i calls, as in the SDK", async (status, calls) => {
+  const inner = new MockLanguageModelV4({ doStream: () => Promise.reject(failure(status)) })
+  const tools = { ask: agentOf(inner) }
+  const { page } = await chatOf({ answer: answerWith(callingModel(call('1', 'ask')), { tools }) })
   await page.sendMessage({ text: 'Hi' })
-  expect(lastOf(page)).toEqual(['1 output-error', expect.stringContaining('status 400')])
+  expect(lastOf(page)).toEqual(['1 output-error', expect.stringContaining(`status ${status}`)])
+  expect(inner.doStreamCalls).toHaveLength(calls)
+})
+
+test('a sub-agent that thinks for longer than the limit on silence still answers', async () => {
+  const inner = modelOf(async function* () {
+    if (inner.doStreamCalls.length === 1) await new Promise(() => {})
+    yield* [...text('found'), finish()]
+  })
+  const settings = {
+    model: callingModel(call('1', 'ask')),
+    tools: { ask: agentOf(inner) },
+    prompt: 'Hi',
+    stopWhen,
+  }
+  const modelStep = { silenceTimeout: 200, backoff: { first: 1 } }
+  const { page } = await chatOf({
+    answer: ({ durable }) => streamText(durable(settings, { modelStep })).toUIMessageStream(),
+  })
+  await page.sendMessage({ text: 'Hi' })
+  expect(lastOf(page)).toEqual(['1 output-available', '["found"]'])
+})
+
+test('a durable model call inside a tool is told of subAgent', async () => {
+  const model = callingModel(call('1', 'ask'))
+  const { page } = await chatOf({
+    answer(turn) {
+      const execute = () => generateText(turn.durable({ model, prompt: 'Hi' }))
+      return answerWith(model, { tools: { ask: tool({ inputSchema, execute }) } })(turn)
+    },
+    onError: (error) => (error as Error).message,
+  })
+  await page.sendMessage({ text: 'Hi' })
+  expect(page.error?.message).toMatch(/inside step "ask 1".*subAgent/)
 })
 
 test('growing results of 40 MB in all reach the page and the save whole, in a stream of under 2 MB', async () => {
@@ -164,15 +201,17 @@ async function mcpServer() {
   return { sessions, counts, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/mcp` }
 }
 
-test.each(['completes', 'is retried', 'fails', 'is stopped', 'throws'])(
+test.each(['completes', 'is rate-limited', 'is retried', 'fails', 'is stopped', 'throws'])(
   'MCP clients are closed when a turn %s',
   async (course) => {
     const { sessions, counts, url } = await mcpServer()
     const model = modelOf(async function* (request) {
       if (roundOf(request) === 0) return yield* [call('1', 'count'), finish('tool-calls')]
-      if (course === 'fails' || (course === 'is retried' && model.doStreamCalls.length === 2))
+      const isFirstTry = model.doStreamCalls.length === 2
+      if (course === 'fails' || (course === 'is rate-limited' && isFirstTry))
         throw failure(course === 'fails' ? 400 : 429)
       yield* text(JSON.stringify(heardIn(request)))
+      if (course === 'is retried' && isFirstTry) throw failure(503)
       if (course === 'is stopped') await new Promise(() => {})
       yield finish()
     })
@@ -203,8 +242,8 @@ test('a call that a retry or a Stop cuts off gets onAbort, and only after Stop w
   const seen: unknown[] = []
   const model = modelOf(async function* (request) {
     if (roundOf(request) === 0) return yield* [call('1', 'look'), finish('tool-calls')]
+    yield* text(model.doStreamCalls.length === 2 ? 'Lost' : 'Hel')
     if (model.doStreamCalls.length === 2) throw failure(429)
-    yield* text('Hel')
     if (model.doStreamCalls.length === 3) await new Promise(() => {})
     yield finish()
   })

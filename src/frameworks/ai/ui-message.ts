@@ -42,7 +42,10 @@ export async function messageOf(
   return JSON.parse(JSON.stringify(message)) as UIMessage
 }
 
-/** Tracks the tool calls whose approval was answered, but that have no result. The SDK refuses such a conversation. */
+/**
+ * Tracks the tool calls that need a result if their turn is stopped. The SDK refuses an answered approval without one,
+ * and would give the model a sub-agent's unfinished message as its result.
+ */
 export class OpenApprovals {
   readonly #calls = new Map<string, { readonly toolCallId: string; approved?: boolean }>()
 
@@ -61,6 +64,8 @@ export class OpenApprovals {
     if (chunk.type.startsWith('tool-output-') && 'toolCallId' in chunk)
       for (const [id, { toolCallId }] of this.#calls)
         if (toolCallId === chunk.toolCallId) this.#calls.delete(id)
+    if (chunk.type === 'tool-output-available' && chunk.preliminary === true && isMessage(chunk.output))
+      this.#calls.set(chunk.toolCallId, { toolCallId: chunk.toolCallId, approved: true })
   }
 
   /** The chunks that give these calls a result when their turn is stopped. */
@@ -71,6 +76,11 @@ export class OpenApprovals {
       return [{ type: 'tool-output-denied', toolCallId }]
     })
   }
+}
+
+function isMessage(output: unknown): boolean {
+  const { role, parts } = Object(output) as Partial<UIMessage>
+  return role === 'assistant' && Array.isArray(parts)
 }
 
 /** Gives a result to such calls before the last message. No turn can run them any more, as after a refused approval. */

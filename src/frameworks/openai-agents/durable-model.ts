@@ -58,6 +58,7 @@ async function* streamOf(turn: Turn, model: Model, request: ModelRequest): Async
       for await (const event of model.getStreamedResponse(attemptRequest)) {
         attemptRequest.signal?.throwIfAborted()
         life?.touch()
+        life?.generated()
         reply.push(event)
         if (event.type === 'response_done') finalUsage = event.response.usage as Partial<Usage>
         if (finalUsage !== undefined) continue
@@ -94,9 +95,13 @@ async function modelStep<Reply>(
 ): Promise<Reply> {
   const { workflow, pass, budget, changed } = turn
   const tools = request.tools.filter((tool) => Reflect.get(tool, 'description') !== removedTool)
-  const run = (step: RunningStep) =>
+  const run = (step: RunningStep & WithStepLife) =>
     withAnySignal([step.signal, request.signal], async (signal) => {
-      const call = () => current.run({ step }, attempt, { ...request, tools, signal }, step)
+      step[stepLife]?.().retryInPlace(request.signal)
+      const call = async () => {
+        request.signal?.throwIfAborted()
+        return await current.run({ step }, attempt, { ...request, tools, signal }, step)
+      }
       const input = [request.systemInstructions, request.input, tools]
       const maxOutputTokens = request.modelSettings.maxTokens
       const estimate = { input, maxOutputTokens, during: step, signal, tokensOf }

@@ -3,7 +3,7 @@ import { Agent, OpenAIResponsesModel, Runner } from '@openai/agents'
 import OpenAI from 'openai'
 import { expect, test } from 'vitest'
 import { testWorkflow } from '../../programs/testing/workflows/index.ts'
-import { useSpans } from './agent-scene.test-support.ts'
+import { modelOf, useSpans } from './agent-scene.test-support.ts'
 import { durable } from './index.ts'
 
 useSpans()
@@ -57,5 +57,25 @@ test.each(['server_error', 'rate_limit_exceeded'])(
       const { seen, turn } = writer(failed(code), true)
       const turns = althing.workflows.open('turn', (workflow) => turn(durable(workflow)))
       expect([await turns.run(null), seen.calls]).toEqual(['Once', 2])
+    }),
+)
+
+test.each([false, true])(
+  'a rate limit is retried without a replay of the function (stream: %s)',
+  (isStream) =>
+    testWorkflow(async ({ althing }) => {
+      const seen = { calls: 0, passes: 0 }
+      const model = modelOf(() => {
+        if (++seen.calls === 1) throw Object.assign(new Error('slow down'), { status: 429 })
+        return output as never
+      })
+      const turns = althing.workflows.open('turn', async (workflow) => {
+        seen.passes += 1
+        const agent = new Agent({ name: 'writer', model })
+        const result = await durable(workflow).run(agent, 'a story', { stream: isStream as true })
+        await result.completed
+        return result.finalOutput
+      })
+      expect([await turns.run(null), seen]).toEqual(['Once', { calls: 2, passes: 1 }])
     }),
 )

@@ -35,9 +35,11 @@ import { payloadBytesMax } from '../model/values.ts'
 import type { ActivityOptions } from './activity-options.ts'
 import { type AttemptRunner, outOfTime } from './attempt-runner.ts'
 import type { Components } from './components.ts'
+import { isBrief, waitInPlace } from './retry-in-place.ts'
 import type { RunningStep } from './workflow-context.ts'
 
-interface Deps extends Pick<Components, 'journal' | 'definition' | 'scheduler' | 'task' | 'failures'> {
+interface Deps
+  extends Pick<Components, 'journal' | 'definition' | 'scheduler' | 'task' | 'pass' | 'failures'> {
   readonly runner: AttemptRunner
 }
 
@@ -52,7 +54,11 @@ export class Activity {
   readonly work: Attempts
   readonly options: ActivityOptions
   readonly isCompensation: boolean
+  /** Set by the step's code if its retries should not need a replay. `signal` cuts their waits short. */
+  inPlace: { readonly signal: AbortSignal | undefined } | undefined
   readonly #deps: Deps
+  /** True if the task stays open until the retry of the last attempt. */
+  #waitsInPlace = false
   #stop: (() => void) | undefined
   #attemptStartMs = 0
 
@@ -119,7 +125,9 @@ export class Activity {
   #backOff(untilMs: number): Promise<void> {
     const { journal, scheduler } = this.#deps
     journal.world.clock.reach?.(untilMs)
-    return new Promise((resolve) => (this.#stop = scheduler.wait(untilMs, resolve)))
+    if (!this.#waitsInPlace) return new Promise((resolve) => (this.#stop = scheduler.wait(untilMs, resolve)))
+    const wait = { untilMs, signal: this.inPlace?.signal }
+    return new Promise((resolve) => (this.#stop = waitInPlace(this.#deps, wait, resolve)))
   }
 
   /**
@@ -243,13 +251,15 @@ export class Activity {
    * its error. `lateCommit` is `unchecked` at first; before the step fails, this checks it and decides again.
    */
   async #fail(error: unknown, lateCommit: FailureFacts['lateCommit']): Promise<void> {
-    const { journal, definition, scheduler, failures } = this.#deps
+    const { journal, definition, scheduler, task, pass, failures } = this.#deps
     const { step, work, options } = this
     const facts = this.#factsOf(error, lateCommit)
     const decision = decideAfterFailure(facts)
     const failure = { ...failures.describe(error), cause: storedError(error), atMs: this.#attemptStartMs }
     if (facts.hint.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', holdIsIgnored)
     journal.lifecycle.failAttempt(step, work, failure, decision)
+    this.#waitsInPlace = this.inPlace !== undefined && isBrief(facts, decision) && task.mayStay()
+    if (this.#waitsInPlace) pass.announceRetry(error, decision.retryAtMs)
     if (decision.action === 'check-commit' && options.fenceOff !== undefined) {
       // `fenceOff` returns the result of an attempt that has committed after all, or makes sure that none can.
       const committed = await this.#invoke(options.fenceOff).catch(() => 'unknown' as const)

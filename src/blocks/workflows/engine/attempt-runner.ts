@@ -202,6 +202,8 @@ export class AttemptRunner {
         attempt.touch()
       },
       awaitReply: () => attempt.meter?.awaitReply(),
+      generated: () => attempt.meter?.generated(),
+      retryInPlace: (signal) => void (activity.inPlace = { signal }),
       checkpoint: (isAtRest) => this.#checkpoint(activity, attempt, isAtRest),
     }
   }

@@ -92,7 +92,7 @@ export function createComponents(
   const signals = new SignalWaits(signalDeps, courseOf)
   const children: Children = new Children({ journal, definition, scheduler, signals, failures })
   const runner = new AttemptRunner({ journal, definition, scheduler, task, draws, children }, attempts)
-  const activityDeps = { journal, definition, scheduler, task, failures, runner }
+  const activityDeps = { journal, definition, scheduler, task, pass, failures, runner }
   const newActivity: Components['newActivity'] = (step, options, work = step) =>
     new Activity(activityDeps, step, options, work)
   const undoDeps = { journal, scheduler, task, draws, children, attempts, failures, newActivity }

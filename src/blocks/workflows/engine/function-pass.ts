@@ -31,6 +31,8 @@ export interface Trouble {
 export interface PassWatcher {
   /** The code of a step has returned. Its result is stored afterwards. */
   stepEnding(): Promise<void>
+  /** A step has failed, and the task stays open until its retry. */
+  retrying?(trouble: Trouble): void
   /** The function has returned, or has to wait. The task ends afterwards, and nothing calls this pass again. */
   resting(trouble: Trouble | undefined): Promise<void>
 }
@@ -167,7 +169,8 @@ export class FunctionPass {
     if (step === undefined) return mayBeFunction ? {} : { isLate: true }
     if (mayBeFunction) return { within: [step] }
     const problem = nestedCall(name, [step])
-    if (record.quirks?.allowsNesting !== true) throw reject(limitError(refusal('invalid-argument', problem)))
+    if (record.quirks?.allowsNesting !== true)
+      throw reject(limitError(refusal('invalid-argument', problem, { outerStep: step })))
     failures.log('warn', 'a workflow will be parked at its next replay', problem)
     return { within: [step] }
   }
@@ -299,6 +302,11 @@ export class FunctionPass {
 
   isVerdict(error: unknown): boolean {
     return [...this.#verdicts].some((isOwn) => isOwn(error))
+  }
+
+  announceRetry(error: unknown, retryAtMs: number | undefined): void {
+    for (const watcher of this.outputStreams.values())
+      watcher.retrying?.({ state: 'retrying', error, retryAtMs })
   }
 
   noteFailure(error: unknown): void {

@@ -9,6 +9,9 @@ import type { Activity } from './activity.ts'
 import type { Attempt } from './attempt.ts'
 import type { Components } from './components.ts'
 
+const adviceForModels =
+  "raise the timeout of work() or workRoute, and your host's limit on a function's duration, or ask for a shorter reply"
+
 export function shiftWorkOf(record: RunRecord, { step, work, options, isCompensation }: Activity): ShiftWork {
   return {
     queue: record.dispatch.queue,
@@ -35,7 +38,8 @@ export function countOverruns(
     // An operator's retry begins a new count.
     lifecycle.noteStep(step, mayFit ? verdict : { overruns: undefined }, work)
     if (mayFit) return await scheduler.save()
-    attempt.abandon(limitError(reject(neverFits(`the step "${step.name}"`, shifts))))
+    const advice = meter.isGenerating ? adviceForModels : undefined
+    attempt.abandon(limitError(reject(neverFits(`the step "${step.name}"`, shifts, advice))))
     await untilFired(scheduler.taskOver.signal)
   }
   shifts.beforeHandOver.add(count)

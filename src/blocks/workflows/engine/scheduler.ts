@@ -6,7 +6,7 @@
 // while the function is idle, so the random values that they draw never mix with the function's.
 import { Heap } from '../../../core/base/heap.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
-import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
+import { housekeepingTimers, type SkippingClock } from '../../../core/block/skipped-time.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import type { Components } from './components.ts'
 
@@ -28,6 +28,8 @@ interface Entry {
 
 const saveSoonMs = 20
 const minTimerMs = 10
+/** A task that stays open through a wait checks this often whether it still may. */
+const stayCheckMs = 500
 /** How long a task stays open for a function that may be awaiting a timer or I/O of its own. */
 const lingerMs = { lateCall: 60_000, hiddenWork: 5_000, streamedReplay: 5_000, stream: 50 }
 
@@ -47,6 +49,8 @@ export class Scheduler {
   readonly #timers = new Heap(isBefore)
   /** The places in `#outcomes` that are still empty, by their order. */
   readonly #reserved = new Map<number | undefined, Entry>()
+  /** Each belongs to a waiting branch, and says whether the task must stay open for it. */
+  readonly #stays = new Set<() => boolean>()
   #sequence = 0
   #waitingBranches = 0
   #inFlight = 0
@@ -99,7 +103,8 @@ export class Scheduler {
       if (outcomes.releaseHeld()) continue
       if (!isDone() && (conditions.endOne() || this.#endOneWait(polled))) continue
       const hasToWait = this.#waitingBranches > 0 || replay.isHolding
-      if (this.#inFlight === 0 && (isDone() || hasToWait)) {
+      const stays = !isDone() && this.#stays.values().some((mustStay) => mustStay())
+      if (this.#inFlight === 0 && !stays && (isDone() || hasToWait)) {
         // Nothing more can happen in this task, unless the function awaits something that we cannot see.
         const waitMs = isDone() ? 0 : this.#lingerMs(polled)
         if (waitMs > 0 && (await this.#isNotifiedWithin(waitMs))) continue
@@ -110,7 +115,7 @@ export class Scheduler {
       if (journal.lifecycle.hasUnsavedChanges) void this.save()
       const mayEndWait = !isDone() && (this.#waitingBranches > 0 || handlers.isListening)
       if (mayEndWait) signals.watch()
-      const timer = mayEndWait ? this.#notifyWhenDue() : undefined
+      const timer = mayEndWait ? this.#notifyWhenDue(stays) : undefined
       await this.#wakeUp.promise
       timer?.cancel()
     }
@@ -192,18 +197,23 @@ export class Scheduler {
     return new Promise(() => {})
   }
 
-  /** Counts a branch as waiting, until `onDue` is called at this wall time or the returned function is. */
-  wait(dueMs = Infinity, onDue?: () => void): () => void {
+  /**
+   * Counts a branch as waiting, until `onDue` is called at this wall time or the returned function is. Meanwhile the
+   * task does not end while `mustStay` holds.
+   */
+  wait(dueMs = Infinity, onDue?: () => void, mustStay?: () => boolean): () => void {
     const entry: Entry = { rank: dueMs, sequence: this.#sequence++, run: undefined }
     const end = (): void => {
       if (entry.run !== undefined) this.#waitingBranches -= 1
       entry.run = undefined
+      if (mustStay) this.#stays.delete(mustStay)
     }
     entry.run = () => {
       end()
       onDue?.()
     }
     this.#waitingBranches += 1
+    if (mustStay) this.#stays.add(mustStay)
     if (dueMs < Infinity) this.#timers.push(entry)
     this.notify()
     return end
@@ -218,6 +228,7 @@ export class Scheduler {
   /** For a rollback: the branches that wait now never continue. */
   forgetWaits(): void {
     this.#timers.clear()
+    this.#stays.clear()
     this.#waitingBranches = 0
   }
 
@@ -248,9 +259,12 @@ export class Scheduler {
     return true
   }
 
-  #notifyWhenDue(): Timer | undefined {
+  #notifyWhenDue(stays: boolean): Timer | undefined {
     const { world } = this.#deps.journal
-    const leftMs = this.dueMs - world.clock.wallMs()
+    const clock: SkippingClock = world.clock
+    // A workflow test skips time only between tasks, so it would sit this wait out.
+    if (stays && this.#inFlight === 0) clock.skip?.(this.dueMs - clock.wallMs())
+    const leftMs = Math.min(this.dueMs - clock.wallMs(), stays ? stayCheckMs : Infinity)
     // A wait that is already due only needs another look, so a test clock need not advance for it.
     const timers = leftMs > 0 ? world.timers : housekeepingTimers(world)
     return leftMs < Infinity ? timers.after(Math.max(minTimerMs, leftMs), () => this.notify()) : undefined

@@ -60,6 +60,14 @@ export class TaskControl {
     return !fits
   }
 
+  /** Whether the task may stay open through a wait, so that the function goes on without a replay. */
+  mayStay(): boolean {
+    const { parts, record, world } = this.#deps.journal
+    const { queue } = record.dispatch
+    const isStopping = world.shifts?.isShortFor(queue) === true || parts.jobs.isDraining?.(queue) === true
+    return !isStopping && !this.hasYielded && !this.#deps.pass.needsReplay && this.mayContinue()
+  }
+
   #isWorkerStopping(): boolean {
     const { parts, path, record, world } = this.#deps.journal
     // The prepared participants of a commit would be left waiting.
