@@ -214,3 +214,28 @@ test("a rollback is parked while the code lacks a child's compensation", () =>
     await skip('1m')
     expect([(await order.status('1')).state, refunds]).toEqual(['aborted', 1])
   }))
+
+type Charge = () => Promise<unknown>
+
+test.each<[string, number[], (charge: Charge) => unknown, boolean]>([
+  ['a 402 that is caught', [402], (charge) => charge().catch(() => {}), false],
+  ['a 404 that is caught', [404], (charge) => Promise.allSettled([charge()]), false],
+  ['a 402 after an attempt without a clear answer', [504, 402], (charge) => charge().catch(() => {}), true],
+  ['a caught 504', [504, 504], (charge) => charge().catch(() => {}), true],
+  ['a 402 that nothing awaits', [402], (charge) => void charge(), true],
+  ['a 402 in a helper that nothing awaits', [402], (charge) => void (async () => await charge())(), true],
+])('%s is unresolved only if the workflow may have missed an effect', (_, statuses, use, isListed) =>
+  testWorkflow(async ({ althing: { workflows } }) => {
+    const pay = ({ attempt }: { attempt: number }) =>
+      Promise.reject(Object.assign(new Error('not paid'), { status: statuses[attempt - 1] }))
+    const leases = workflows.open('lease', async (workflow) => {
+      await use(() => workflow.step('rent', pay, { attempts: 2, compensate: () => {} }))
+      await workflow.sleep('grace', '1d')
+    })
+    await leases.run(null, { id: '1' })
+    const { runs } = await workflows.search({ state: 'unresolved' })
+    expect([(await leases.status('1')).unresolved ?? [], runs.length]).toEqual(
+      isListed ? [[{ name: 'rent', reason: 'failed' }], 1] : [[], 0],
+    )
+  }),
+)

@@ -31,6 +31,7 @@ import {
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import { jsonText } from '../model/json-text.ts'
 import { type Attempts, isCommit, isWorkflow, placeOf, type StepRecord } from '../model/run-record.ts'
+import { wasDeclined } from '../model/unresolved.ts'
 import { payloadBytesMax } from '../model/values.ts'
 import type { ActivityOptions } from './activity-options.ts'
 import { type AttemptRunner, outOfTime } from './attempt-runner.ts'
@@ -240,9 +241,7 @@ export class Activity {
   /** The 404 may be a proxy's. So the step stays listed as unresolved, unless its only attempt was declined. */
   #succeedWithNothingToUndo(): void {
     const { step } = this
-    // Either the step's own code rejected it, or the service answered with an error of the caller, such as a 403.
-    const wasDeclined = step.isDeclined ?? ['fail', 'doubt'].includes(judgeFailure(step.cause).action)
-    if (!wasDeclined || step.attempts > 1) this.#deps.journal.lifecycle.noteStep(step, { isAbandoned: true })
+    if (!wasDeclined(step)) this.#deps.journal.lifecycle.noteStep(step, { isAbandoned: true })
     this.#succeed(undefined)
   }
 

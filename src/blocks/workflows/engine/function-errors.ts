@@ -9,6 +9,7 @@ import { isBug, isMistake } from '../model/bugs.ts'
 import { isWorkflow } from '../model/run-record.ts'
 import { updateIdIn } from '../model/values.ts'
 import type { Components } from './components.ts'
+import { isUsed } from './promise-interest.ts'
 import { isStepFailure } from './unawaited-failures.ts'
 import { MissingVersion } from './versions.ts'
 
@@ -45,6 +46,13 @@ export class FunctionErrors {
     const { record, lifecycle } = this.#deps.journal
     const unawaited = record.quirks?.ignoresUnawaitedErrors ? undefined : this.#deps.turns.unawaited
     if (unawaited !== undefined && lifecycle.phase === 'running') this.#suspendOrFail(unawaited.error)
+  }
+
+  /** For a function that has ended well. A declined step whose error it has ignored stays unresolved. */
+  markIgnoredRefusals(): void {
+    const { journal, outcomes, turns } = this.#deps
+    for (const { step, promise, error } of outcomes.refusals)
+      if (!isUsed(promise) || turns.hasIgnored(error)) journal.lifecycle.noteStep(step, { isAbandoned: true })
   }
 
   /** Suspends the run because its code does not match its history. */

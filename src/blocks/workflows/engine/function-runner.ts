@@ -56,6 +56,7 @@ export class FunctionRunner {
     if (state.conclude()) await scheduler.runUntil(() => this.hasEnded, this.components)
     // Node.js reports the rejections of the last turn only after the function has returned.
     if (this.hasEnded) this.components.errors.handleUnawaited()
+    if (this.hasEnded && !this.hasThrown) this.components.errors.markIgnoredRefusals()
     state.publish()
   }
 

@@ -31,6 +31,15 @@ export class FunctionTurns {
     return found && { error: found[1] }
   }
 
+  /** Whether an async helper has passed this step's error on, and nothing has awaited or caught that. */
+  hasIgnored(error: Error): boolean {
+    return this.#rejected.some(
+      ([promise, thrown]) =>
+        !isUsed(promise) &&
+        (thrown === error || thrown === error.cause || (thrown as Error | undefined)?.cause === error),
+    )
+  }
+
   /** Resolves at the start of a turn in which nothing else has run. */
   next(): Promise<void> {
     const timers = housekeepingTimers(this.#world)

@@ -8,6 +8,7 @@ import { reject } from '../../../core/retries/retry-errors.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { limitError } from '../model/bugs.ts'
 import { periodStartOf, stateAnchorOf, type StepRecord } from '../model/run-record.ts'
+import { wasDeclined } from '../model/unresolved.ts'
 import { valueIn } from '../model/values.ts'
 import type { CallState } from './calls.ts'
 import type { Components } from './components.ts'
@@ -49,6 +50,12 @@ export class Outcomes {
   hasNewFailure = false
   /** The signal or update that the function has got since its last call, and the state that it had published before. */
   lastMessage: { readonly step: StepRecord; readonly stateBefore: string | undefined } | undefined
+  /** The declined steps whose errors the function has got. */
+  readonly refusals: {
+    readonly step: StepRecord
+    readonly promise: Promise<unknown>
+    readonly error: Error
+  }[] = []
   readonly #deps: Deps
   readonly #onLoser: (step: StepRecord) => void
   readonly #anchor: number
@@ -214,6 +221,8 @@ export class Outcomes {
       details: { step: stepName },
     })
     markFailure(error)
+    if (step.isUncertain === true && wasDeclined(step))
+      this.refusals.push({ step, promise: outcome.promise, error })
     if (plan.hasDefaultLimit === true) limitError(error)
     else this.hasNewFailure ||= !isLoser
     outcome.reject(error)

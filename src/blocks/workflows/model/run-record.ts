@@ -24,7 +24,8 @@ export interface UnresolvedEffect {
   readonly name: string
   /**
    * - `no-compensation`: the workflow was rolled back, and this step has no `compensate`.
-   * - `failed`: the step failed, and the workflow caught the error and completed.
+   * - `failed`: the step failed, and the workflow completed. A step whose only attempt was refused, as with a 402, is
+   *   not listed if the workflow caught that.
    * - `lost-race`: it lost a `race`, and the workflow completed.
    * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed. Or its
    *   outcome is unknown, and its compensation got a 404.
@@ -160,7 +161,10 @@ export interface StepRecord extends Attempts {
   isUncertain?: boolean
   /** For a child workflow: true once any deployed version of the code has given it a `compensate` function. */
   hasCompensation?: boolean
-  /** True if the compensation proves nothing: an attempt may still be running, or neither got a clear answer. */
+  /**
+   * True if the compensation proves nothing: an attempt may still be running, or neither got a clear answer. Also true
+   * for a declined step whose error the function has ignored.
+   */
   isAbandoned?: boolean
   /** True if Althing added this step, such as for the reply to an update. It runs no application code. */
   isInternal?: boolean

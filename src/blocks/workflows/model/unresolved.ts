@@ -1,5 +1,6 @@
 // Finds a run's unresolved effects: steps that may have changed other systems, but were neither used nor compensated.
 import type { World } from '../../../core/contracts/world.ts'
+import { judgeFailure } from '../../../core/retries/judge-failure.ts'
 import {
   hasEnded,
   isCommit,
@@ -20,6 +21,11 @@ export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncerta
     isUncertain ??
     (attempts > 1 || (attempts === 1 && (undo !== undefined || (state === 'open' && failures > 0))))
   )
+}
+
+/** Whether the step's only attempt was declined: by its own code, or by a service, as with a 402 or a 404. */
+export function wasDeclined({ attempts, isDeclined, cause }: StepRecord): boolean {
+  return attempts <= 1 && (isDeclined ?? ['fail', 'doubt'].includes(judgeFailure(cause).action))
 }
 
 /** The run's unresolved effects plus this unread signal. Each signal name is listed once. */
@@ -103,5 +109,8 @@ function reasonOf(step: StepRecord, state: RunStatus['state']): UnresolvedEffect
   if (state !== 'completed') return state === 'terminated' ? 'terminated' : 'no-compensation'
   if (step.isLost === true || step.isUnused === true) return 'lost-race'
   if (step.state === 'done') return undefined
-  return step.state === 'open' ? 'unfinished' : 'failed'
+  if (step.state === 'open') return 'unfinished'
+  // A refusal is a clear answer. Once the function has handled it, it is part of the result.
+  const isHandled = !isChildLeft && step.order !== undefined && step.isAbandoned !== true
+  return isHandled && wasDeclined(step) ? undefined : 'failed'
 }
