@@ -485,12 +485,12 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'function-overtakes-a-handler',
-    file: 'blocks/workflows/engine/outcomes.ts',
-    find: 'isOtherBranch && this.isHandlerWorking',
+    file: 'blocks/workflows/engine/handler-hold.ts',
+    find: 'isOtherBranch && this.isWorking',
     replace: 'false',
     source: 'a run that continues as new forgets a deposit that it then confirms',
     test: 'blocks/workflows/handlers.test.ts',
-    title: 'does not resume',
+    title: 'does not continue as new',
   },
   {
     name: 'handlers-overlap',

@@ -95,7 +95,7 @@ test.each([
   }),
 )
 
-test('the function does not resume during the steps of a handler', () =>
+test('the function does not continue as new during the steps of a handler', () =>
   simulate(async (app) => {
     const { runs, deploy, settle } = deployBed(app)
     let attempts = 0
@@ -113,6 +113,108 @@ test('the function does not resume during the steps of a handler', () =>
     await runs.signal(id, 'early')
     expect(await runs.result(id)).toBe(7)
     expect((await runs.status(id)).unresolved).toEqual([{ name: 'early', reason: 'unread-signal' }])
+  }))
+
+const slowWork = ['is retried', 'hangs', 'is in a child'] as const
+
+test.each(slowWork.flatMap((how) => ['signal', 'update'].map((kind) => [kind, how])))(
+  'rent is charged on time while the step of a handler (%s) %s',
+  (kind, how) =>
+    simulate(async (app) => {
+      const { runs, service, deploy, settle } = deployBed(app)
+      const charged: number[] = []
+      let isDown = true
+      const send = async () => {
+        if (how === 'hangs') await settle(isDown ? 300_000 : 0)
+        else if (isDown) throw new Error('the mail service is down')
+      }
+      const mails = service.open('mail', (workflow) => workflow.step('send', send))
+      await deploy(async (workflow) => {
+        const confirmed: string[] = []
+        workflow[kind === 'signal' ? 'onSignal' : 'onUpdate']<string>('email', async (email) => {
+          await (how === 'is in a child' ? workflow.child('mail', mails, null) : workflow.step('mail', send))
+          confirmed.push(email)
+        })
+        for (const month of [1, 2, 3]) {
+          await workflow.sleep('month', '1m')
+          await workflow.step('rent', () => void charged.push(month))
+        }
+        return confirmed
+      }).start(null, { id })
+      const tell = (email: string) =>
+        kind === 'signal'
+          ? runs.signal(id, 'email', email)
+          : runs.update(id, 'email', email, { timeout: '1h' })
+      const told = tell('a@example.com')
+      // A second message waits behind the first, and holds up nothing either.
+      await settle(70_000)
+      expect(charged).toEqual([1])
+      const toldAgain = tell('b@example.com')
+      await settle(120_000)
+      expect(charged).toEqual([1, 2, 3])
+      isDown = false
+      await Promise.all([told, toldAgain])
+      // The result still has the changes of both.
+      expect(await runs.result(id)).toEqual(['a@example.com', 'b@example.com'])
+    }),
+)
+
+test('a slow handler holds up neither a condition nor its timeout, through a crash at every commit', () =>
+  testWorkflow(
+    async ({ althing, now, sleep }) => {
+      const backAtMs = now() + 3_600_000
+      const mail = () => (now() < backAtMs ? Promise.reject(new Error('down')) : undefined)
+      const orders = althing.workflows.open('order', async (workflow) => {
+        let [isPaid, isMailed] = [false, false]
+        workflow.onSignal('paid', async () => {
+          isPaid = true
+          await workflow.step('receipt', mail, { backoff: { first: '2h', max: '2h' } })
+          isMailed = true
+        })
+        await workflow.until('paid', () => isPaid)
+        await workflow.until('returned', () => false, { timeout: '10m' }).catch(() => {})
+        const wasLate = await workflow.step('close', () => now() >= backAtMs)
+        return { wasLate, isMailed }
+      })
+      await orders.start(null, { id })
+      await orders.signal(id, 'paid').then(() => sleep('1m'))
+      expect(await orders.result(id)).toEqual({ wasLate: false, isMailed: true })
+    },
+    { crashes: true },
+  ))
+
+test('a timer waits for a quick handler, and for the messages behind it', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      let credit = 0
+      workflow.onSignal<number>('transfer', async (cents) => {
+        await workflow.step('book', () => settle(2_000))
+        credit += cents
+      })
+      await workflow.sleep('month', '1s')
+      const due = 1_000 - credit
+      return await workflow.step('rent', () => due)
+    }).start(null, { id })
+    for (const cents of [100, 200, 300]) await runs.signal(id, 'transfer', cents)
+    expect(await runs.result(id)).toBe(400)
+  }))
+
+test('a sleep does not beat a signal that waits behind a slow handler', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    let isDown = true
+    await deploy(async (workflow) => {
+      workflow.onSignal('note', () =>
+        workflow.step('mail', () => isDown && Promise.reject(new Error('down'))),
+      )
+      const first = await workflow.race({ paid: workflow.waitFor('paid'), late: workflow.sleep('due', '1m') })
+      return await workflow.step('settle', () => first.name)
+    }).start(null, { id })
+    for (const name of ['note', 'note', 'paid']) await runs.signal(id, name)
+    await settle(120_000)
+    isDown = false
+    expect(await runs.result(id)).toBe('paid')
   }))
 
 test('a handler that waits lets the function go on, and finishes before the run ends', () =>

@@ -12,7 +12,7 @@ import type { Undo } from './activity-options.ts'
 import type { Components } from './components.ts'
 import type { Interest } from './promise-interest.ts'
 import type { Fact } from './fact-check.ts'
-import type { HandlerRun } from './outcomes.ts'
+import type { HandlerRun } from './handler-hold.ts'
 
 /** What one kind of call does. */
 export interface CallPlan {
@@ -74,6 +74,7 @@ type Deps = Pick<
   | 'task'
   | 'pass'
   | 'outcomes'
+  | 'hold'
   | 'awaited'
   | 'compensations'
   | 'facts'
@@ -160,7 +161,7 @@ export class Calls {
 
   /** Adds the call's step to the history if it is new, and starts its work. A run that must stop halts here. */
   #begin(state: CallState, traits: StepTraits, startMs: number | undefined): void {
-    const { journal, scheduler, outcomes, awaited } = this.#deps
+    const { journal, scheduler, outcomes, hold, awaited } = this.#deps
     const { stepName, plan, outcome, step: recorded } = state
     const runsCode = plan.kind === 'step'
     const decision =
@@ -178,7 +179,7 @@ export class Calls {
       awaited.closeStep(outcome)
     }
     if (runsCode) awaited.openStep(outcome)
-    const whenDue: Call['whenDue'] = (onDue) => outcomes.whenDue(state, onDue)
+    const whenDue: Call['whenDue'] = (onDue) => hold.whenDue(state, onDue)
     state.call = { step, finish, whenDue, interest: () => awaited.interestIn(outcome) }
     state.step = step
     if (recorded === undefined) this.#applyPlan(plan, step)

@@ -27,6 +27,7 @@ import { Cleanups } from './cleanups.ts'
 import { Conditions } from './conditions.ts'
 import { FactCheck } from './fact-check.ts'
 import { FunctionErrors } from './function-errors.ts'
+import { type FunctionProbe, HandlerHold } from './handler-hold.ts'
 import { Handlers } from './handlers.ts'
 
 export interface Components {
@@ -41,6 +42,7 @@ export interface Components {
   readonly pass: FunctionPass
   readonly task: Readonly<TaskControl>
   readonly draws: Draws
+  readonly hold: Readonly<HandlerHold>
   readonly outcomes: Readonly<Outcomes>
   readonly awaited: AwaitedCalls
   readonly signals: SignalWaits
@@ -57,12 +59,18 @@ export interface Components {
   readonly cleanups: Cleanups
 }
 
+/** The questions that dry replays of the function answer. */
+interface Trials {
+  readonly courseOf: CourseOf
+  readonly outcomesBeforeEnd: FunctionProbe['outcomesBeforeEnd']
+}
+
 /** `isDry`: the function is only replayed, and nothing is started, stored or logged. */
 export function createComponents(
   journal: Journal,
   definition: WorkflowDefinition,
   isDry: boolean,
-  courseOf: CourseOf,
+  { courseOf, outcomesBeforeEnd }: Trials,
 ): Components {
   const attempts = new Map<Attempt, StepRecord | undefined>()
   const failures = new FailureLog(journal, isDry)
@@ -80,15 +88,17 @@ export function createComponents(
   const pass: FunctionPass = new FunctionPass({ journal, definition, scheduler, replay, failures }, isDry)
   const task = new TaskControl({ journal, scheduler, pass }, isDry)
   const draws = new Draws({ journal, scheduler, attempts })
-  const outcomes = new Outcomes({ journal, scheduler, replay, draws }, (loser) => {
+  const awaitsMessage = (): boolean => conditions.isAnyOpen || signals.hasBlockedWait
+  const hold = new HandlerHold({ journal, scheduler, task }, { awaitsMessage, outcomesBeforeEnd })
+  const outcomes = new Outcomes({ journal, scheduler, replay, draws, hold }, (loser) => {
     if (!isDry) void children.cancel(loser)
   })
   const awaited = new AwaitedCalls(outcomes)
   const facts = new FactCheck({ journal, replay })
   const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts, facts })
   const errors = new FunctionErrors({ journal, replay, outcomes, pass, task, turns, state, failures, facts })
-  const handlers = new Handlers({ journal, scheduler, replay, outcomes, task, errors })
-  const signalDeps = { journal, definition, scheduler, attempts, outcomes, awaited, failures, handlers }
+  const handlers = new Handlers({ journal, scheduler, replay, outcomes, hold, task, errors })
+  const signalDeps = { journal, definition, scheduler, attempts, outcomes, hold, awaited, failures, handlers }
   const signals = new SignalWaits(signalDeps, courseOf)
   const children: Children = new Children({ journal, definition, scheduler, signals, failures })
   const runner = new AttemptRunner({ journal, definition, scheduler, task, draws, children }, attempts)
@@ -98,9 +108,9 @@ export function createComponents(
   const undoDeps = { journal, scheduler, task, draws, children, attempts, failures, newActivity }
   const compensations = new Compensations(undoDeps)
   const callDeps = { journal, scheduler, replay, draws, task, pass, outcomes, awaited, compensations, facts }
-  const calls = new Calls(callDeps)
+  const calls = new Calls({ ...callDeps, hold })
   const races = new Races({ journal, scheduler, replay, calls, compensations })
-  const conditions = new Conditions({ journal, scheduler, calls, outcomes, task, errors })
+  const conditions = new Conditions({ journal, scheduler, calls, hold, task, errors })
   const cleanups = new Cleanups({ journal, calls, compensations })
   return {
     ...signalDeps,

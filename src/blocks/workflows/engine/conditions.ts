@@ -3,7 +3,7 @@
 import type { Call } from './calls.ts'
 import type { Components } from './components.ts'
 
-type Deps = Pick<Components, 'journal' | 'scheduler' | 'calls' | 'outcomes' | 'task' | 'errors'>
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'calls' | 'hold' | 'task' | 'errors'>
 
 export class Conditions {
   readonly #deps: Deps
@@ -11,6 +11,10 @@ export class Conditions {
 
   constructor(deps: Deps) {
     this.#deps = deps
+  }
+
+  get isAnyOpen(): boolean {
+    return this.#open.size > 0
   }
 
   until(name: string, condition: () => unknown, forMs: number | undefined): Promise<void> {
@@ -33,9 +37,8 @@ export class Conditions {
   /** Ends the oldest wait whose condition holds, and returns whether there was one. */
   endOne(): boolean {
     if (this.#open.size === 0) return false
-    const { journal, outcomes, task, errors } = this.#deps
-    // A condition must not see the variables of a handler that is halfway through.
-    if (outcomes.isHandlerWorking || task.hasYielded || !task.mayContinue()) return false
+    const { journal, hold, task, errors } = this.#deps
+    if (hold.isPausing || task.hasYielded || !task.mayContinue()) return false
     try {
       const [call] = [...this.#open].find(([, condition]) => holds(condition)) ?? []
       if (call === undefined) return false

@@ -57,6 +57,8 @@ export class FunctionPass {
   readonly isDry: boolean
   /** True in a dry replay that makes up errors, to find the cleanup that a stopped run has skipped. */
   isTrial = false
+  /** True in a dry replay that gets outcomes before the real function does. */
+  isLookingAhead = false
   readonly outputStreams = new Map<string, PassWatcher>()
   /** Each says whether a library is working towards its next call, through timers that the engine cannot see. */
   readonly hiddenWork = new Set<() => boolean>()
@@ -199,7 +201,8 @@ export class FunctionPass {
   async once<Result>(name: string, callback: () => Result): Promise<Awaited<Result> | undefined> {
     const { record, lifecycle } = this.#deps.journal
     const mark = ` ${digestOf(name).slice(0, markChars)}`
-    if (this.isTrial || record.output.reported?.includes(mark) === true) return undefined
+    const isAhead = this.isLookingAhead && this.#deps.replay.hasCaughtUp
+    if (this.isTrial || isAhead || record.output.reported?.includes(mark) === true) return undefined
     const scope: Scope = { step: undefined }
     try {
       return (await this.#inScope(scope, callback)) as Awaited<Result>

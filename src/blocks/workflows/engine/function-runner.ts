@@ -2,7 +2,7 @@
 // last through several tasks of one worker. A dry run only replays the history: it starts, stores and logs nothing.
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { jsonText } from '../model/json-text.ts'
-import { type RunRecord, versionOf } from '../model/run-record.ts'
+import { nextOrderIn, type RunRecord, type StepRecord, versionOf } from '../model/run-record.ts'
 import { rawInput, type StoredInput, storedInput } from '../model/stored-input.ts'
 import { payloadBytesMax, valueIn } from '../model/values.ts'
 import { unstoredRun } from '../storage/run-store.ts'
@@ -26,7 +26,10 @@ export class FunctionRunner {
   constructor(journal: Journal, definition: WorkflowDefinition, isDry = false) {
     adoptVersion(journal, definition, isDry)
     journal.lifecycle.replay(definition.options.keepFor)
-    this.components = createComponents(journal, definition, isDry, (record) => this.courseOf(record))
+    this.components = createComponents(journal, definition, isDry, {
+      courseOf: (record) => this.courseOf(record),
+      outcomesBeforeEnd: (steps) => this.#outcomesBeforeEnd(steps),
+    })
     this.#context = new RunContext(this.components)
   }
 
@@ -89,6 +92,18 @@ export class FunctionRunner {
     const calls = trial.components.replay.reachedNames
     const { error, bug } = record.status
     return JSON.stringify([calls, trial.result, trial.nextInput, error, record.output.state, bug?.text])
+  }
+
+  async #outcomesBeforeEnd(steps: readonly StepRecord[]): Promise<number> {
+    const { record, job } = this.components.journal
+    const firstOrder = nextOrderIn(record)
+    const orders = new Map(steps.map((step, i) => [step, firstOrder + i]))
+    const history = record.steps.map((step) => ({ ...step, order: orders.get(step) ?? step.order }))
+    const trial = this.dryRunnerFor(structuredClone({ ...record, steps: history }))
+    trial.components.pass.isLookingAhead = true
+    await trial.dryRun(job.signal)
+    const { closedAt = Infinity } = trial.components.handlers
+    return Math.max(0, Math.min(steps.length, closedAt - 1 - firstOrder))
   }
 
   async #call(checkedInput: StoredInput | undefined): Promise<void> {

@@ -5,12 +5,14 @@ import { updatePrefix } from '../commits/run-inbox.ts'
 import type { StepRecord } from '../model/run-record.ts'
 import type { StoredSignal } from '../storage/run-store.ts'
 import type { Components } from './components.ts'
-import type { HandlerRun } from './outcomes.ts'
+import type { HandlerHold, HandlerRun } from './handler-hold.ts'
 import { maxSteps, tooManySteps } from './replay.ts'
 import type { Waiter } from './signal-waits.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 
-type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'task' | 'errors'>
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'task' | 'errors'> & {
+  readonly hold: HandlerHold
+}
 
 export interface Handler {
   /** The message is the step's `result`. */
@@ -20,6 +22,8 @@ export interface Handler {
 }
 
 export class Handlers {
+  /** Set once the function returns or continues as new: the `position` of its last outcome before that. */
+  closedAt: number | undefined
   readonly #deps: Deps
   /** By the stored name of the signal, which has a prefix for an update. */
   readonly #bySignal = new Map<string, Handler>()
@@ -27,7 +31,6 @@ export class Handlers {
   readonly #backlog: StepRecord[] = []
   /** The number of messages that wait in the scheduler. */
   #queued = 0
-  #isClosed = false
   /** Resolves when the running handler has finished. */
   #running: Promise<void> | undefined
 
@@ -48,16 +51,16 @@ export class Handlers {
 
   /** True if a handler would take a new message now. */
   get isListening(): boolean {
-    if (this.#bySignal.size === 0 || this.#isClosed || this.#running !== undefined) return false
+    if (this.#bySignal.size === 0 || this.closedAt !== undefined || this.#running !== undefined) return false
     const { replay, task } = this.#deps
     return this.#queued === 0 && replay.mayBeginWork && !task.hasYielded && task.mayContinue()
   }
 
   /** What this entry's handler waits for: its current steps, or the entry's place in a restart, which may be far off. */
   delayOf({ signal = '', redelivery }: StoredSignal): 'steps' | 'sleep-or-child' | undefined {
-    if (this.#isClosed || !this.#bySignal.has(signal)) return undefined
-    const { journal, outcomes } = this.#deps
-    if (outcomes.isHandlerWorking) return 'steps'
+    if (this.closedAt !== undefined || !this.#bySignal.has(signal)) return undefined
+    const { journal, hold } = this.#deps
+    if (hold.isWorking) return 'steps'
     if (redelivery?.after === undefined) return undefined
     if ((journal.history.get(redelivery.after)?.state ?? 'open') !== 'open') return undefined
     // Changed code may never reach that step. So the message waits only while the run can advance by itself.
@@ -87,7 +90,7 @@ export class Handlers {
 
   /** Takes no further messages. If a handler is still running, the result resolves when that has finished. */
   close(): Promise<void> | undefined {
-    this.#isClosed = true
+    this.closedAt ??= this.#deps.outcomes.position
     return this.#running
   }
 
@@ -107,11 +110,12 @@ export class Handlers {
   }
 
   async #run(step: StepRecord, source: 'new' | 'replayed'): Promise<void> {
-    const { journal, scheduler, outcomes, errors } = this.#deps
+    const { journal, scheduler, outcomes, hold, errors } = this.#deps
     const hasQueue = (): boolean =>
       [...journal.inbox].some(([, { signal = '' }]) => this.#bySignal.has(signal))
-    const run: HandlerRun = { openCalls: new Set(), hasFailed: false, hasQueue }
-    outcomes.beginHandler(run, step, source)
+    const run: HandlerRun = { message: step, openCalls: new Set(), hasFailed: false, hasQueue }
+    hold.handler = run
+    outcomes.beginHandler(run, source)
     try {
       await this.#bySignal.get(step.handles ?? '')?.run(step)
       if (step.isHandled !== true) journal.lifecycle.noteStep(step, { isHandled: true })
@@ -125,7 +129,7 @@ export class Handlers {
       )
       await scheduler.halt()
     }
-    outcomes.endHandler()
+    hold.handler = undefined
     this.#running = undefined
     for (const waiting of this.#backlog.splice(0)) this.#queue(waiting, 'replayed')
     scheduler.notify()

@@ -1,7 +1,7 @@
 // A wait that has lost a `Promise.race` may still have a `then` callback. That may set a flag, or only shape a value
 // that nobody reads. Dry replays with and without the signal tell which
 // (docs/design/workflow-engine.md#a-loser-of-a-race-takes-no-signal).
-import type { RunRecord, StepRecord } from '../model/run-record.ts'
+import { nextOrderIn, type RunRecord, type StepRecord } from '../model/run-record.ts'
 
 /** Replays a history without starting anything. Equal results mean that the function has taken the same course. */
 export type CourseOf = (record: RunRecord) => Promise<string>
@@ -20,7 +20,7 @@ export async function isNoticed(
     .sort((a, b) => (a.dueMs ?? 0) - (b.dueMs ?? 0))
   if (sleeps.length === 0) return true
   const courseAfter = (ended: readonly StepRecord[]): Promise<string> => {
-    const firstOrder = record.steps.reduce((next, { order = -1 }) => Math.max(next, order + 1), 0)
+    const firstOrder = nextOrderIn(record)
     const steps = record.steps.map((step): StepRecord => {
       const at = ended.indexOf(step)
       const result = step === wait ? value : undefined

@@ -1,37 +1,22 @@
 // Gives a workflow's function the outcomes of its calls: a step's result, or its failure as an error. It records the
 // order in which the function gets them, which every replay must repeat.
-//
-// A handler of signals is one more branch of the function. While it runs a step, the other branches get no new
-// outcomes, so that they never see its work half done.
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { limitError } from '../model/bugs.ts'
-import { periodStartOf, stateAnchorOf, type StepRecord } from '../model/run-record.ts'
+import { nextOrderIn, periodStartOf, stateAnchorOf, type StepRecord } from '../model/run-record.ts'
 import { wasDeclined } from '../model/unresolved.ts'
 import { valueIn } from '../model/values.ts'
 import type { CallState } from './calls.ts'
 import type { Components } from './components.ts'
+import type { HandlerRun } from './handler-hold.ts'
 import { markFailure, tolerateFailures } from './unawaited-failures.ts'
 
-type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'draws'>
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'draws' | 'hold'>
 
 const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of workflow.race'
 
-/** The work of a handler on one message. */
-export interface HandlerRun {
-  /** The steps and children that it has called, and whose outcomes it has not got. */
-  readonly openCalls: Set<CallState>
-  hasFailed: boolean
-  /** Whether further messages wait for their handlers. */
-  hasQueue(): boolean
-}
-
-interface Delivery {
-  readonly call: CallState
-  readonly step: StepRecord
-  readonly source: 'new' | 'replayed'
-}
+type Source = 'new' | 'replayed'
 
 export class Outcomes {
   /** How many outcomes the function has got. */
@@ -59,25 +44,19 @@ export class Outcomes {
   readonly #deps: Deps
   readonly #onLoser: (step: StepRecord) => void
   readonly #anchor: number
-  /** The outcomes that wait for the running handler. */
-  readonly #held: Delivery[] = []
-  /** The timers that came due while it worked. Each function sets its timer again. */
-  readonly #postponed = new Set<() => void>()
-  #handler: HandlerRun | undefined
   /** The handler that has made the call whose outcome the function got last. It also makes the calls of this turn. */
   #owner: HandlerRun | undefined
-  #nextOrder = 0
+  #nextOrder: number
   #hasEverFailed = false
 
   /** `onLoser` is called for each step that has lost a race, in replays too. */
   constructor(deps: Deps, onLoser: (step: StepRecord) => void) {
-    const { steps } = deps.journal.record
     this.#deps = deps
     this.#onLoser = onLoser
     this.#anchor = stateAnchorOf(deps.journal.record)
     this.hasPassedAnchor = this.#anchor === 0
     this.nowMs = periodStartOf(deps.journal.record)
-    for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
+    this.#nextOrder = nextOrderIn(deps.journal.record)
   }
 
   /** The function makes another call, so it has handled its last failure or message. */
@@ -97,15 +76,10 @@ export class Outcomes {
     if (call.plan.kind === 'step' || call.plan.kind === 'child') call.owner?.openCalls.add(call)
   }
 
-  /** Call it in the turn in which a handler gets the message that this step has taken. */
-  beginHandler(run: HandlerRun, step: StepRecord, source: Delivery['source']): void {
-    this.#handler = run
+  /** Call it in the turn in which a handler gets its message. */
+  beginHandler(run: HandlerRun, source: Source): void {
     this.#owner = run
-    this.#record(step, source === 'new')
-  }
-
-  endHandler(): void {
-    this.#handler = undefined
+    this.#record(run.message, source === 'new')
   }
 
   /** Runs code that no replay repeats, and for which `workflow.now()` is therefore the present. */
@@ -120,63 +94,15 @@ export class Outcomes {
   }
 
   get isHandlersTurn(): boolean {
-    return this.#handler !== undefined && this.#owner === this.#handler
-  }
-
-  /** A handler that only sleeps or waits lets the other branches go on, since it may depend on them. */
-  get isHandlerWorking(): boolean {
-    return this.#handler !== undefined && (this.#handler.hasFailed || this.#handler.openCalls.size > 0)
-  }
-
-  get isHolding(): boolean {
-    return this.#held.length > 0
-  }
-
-  /** Sets a call's timer, and returns a function that ends it. */
-  whenDue(call: CallState, onDue: () => void): () => void {
-    const { scheduler, journal } = this.#deps
-    const onTimer = (): void => {
-      if (!this.#mustPostpone(call)) return onDue()
-      this.#postponed.add(setAgain)
-      endWait = scheduler.wait()
-    }
-    const setAgain = (): void => {
-      if (journal.record.status.state !== 'running') return
-      endWait()
-      endWait = scheduler.wait(call.step?.dueMs, onTimer)
-    }
-    let endWait = scheduler.wait(call.step?.dueMs, onTimer)
-    return () => {
-      this.#postponed.delete(setAgain)
-      endWait()
-    }
-  }
-
-  /** A timer must not beat a message that came in time: one that waits for its handler, or may yet fulfil a condition. */
-  #mustPostpone({ owner, step }: CallState): boolean {
-    if (owner === this.#handler || !this.isHandlerWorking) return false
-    return step?.role === 'condition' || this.#handler?.hasQueue() === true
-  }
-
-  /** Queues the held outcomes, oldest first, if the handler no longer works. Returns whether it did. */
-  releaseHeld(): boolean {
-    if (this.#held.length + this.#postponed.size === 0 || this.isHandlerWorking) return false
-    for (const setTimer of this.#postponed) setTimer()
-    this.#postponed.clear()
-    const held = this.#held.splice(0).sort((a, b) => (a.step.endMs ?? 0) - (b.step.endMs ?? 0))
-    for (const { call, step, source } of held) this.deliver(call, step, source)
-    return true
+    return this.#owner !== undefined && this.#owner === this.#deps.hold.handler
   }
 
   /** Settles the call's promise, in a turn of the event loop of its own. */
-  deliver(call: CallState, step: StepRecord, source: Delivery['source']): void {
+  deliver(call: CallState, step: StepRecord, source: Source): void {
     this.#deps.scheduler.deliver(step.order, () => {
       // The function has ended meanwhile, and its step was reopened for the next replay.
       if (step.state === 'open') return
-      // Nothing awaits a cleanup's step, so it need not wait.
-      const isOtherBranch = call.owner !== this.#handler && step.role !== 'cleanup'
-      if (step.order === undefined && isOtherBranch && this.isHandlerWorking)
-        return void this.#held.push({ call, step, source })
+      if (this.#deps.hold.keeps(call, step, () => this.deliver(call, step, source))) return
       this.#owner = call.owner
       call.owner?.openCalls.delete(call)
       this.#record(step, source === 'new')

@@ -12,10 +12,7 @@ import type { Components } from './components.ts'
 
 type Deps = Pick<Components, 'journal' | 'turns'>
 /** The components that the loop asks whether the function can get any further. */
-type Polled = Pick<
-  Components,
-  'signals' | 'replay' | 'awaited' | 'pass' | 'outcomes' | 'conditions' | 'handlers'
->
+type Polled = Pick<Components, 'signals' | 'replay' | 'awaited' | 'pass' | 'hold' | 'conditions' | 'handlers'>
 
 /** A queued outcome or timer. */
 interface Entry {
@@ -90,7 +87,7 @@ export class Scheduler {
   /** Runs the loop until nothing is in flight, and either `isDone()` holds or the function has to wait. */
   async runUntil(isDone: () => boolean, polled: Polled): Promise<void> {
     const { journal, turns } = this.#deps
-    const { signals, replay, awaited, outcomes, conditions, handlers } = polled
+    const { signals, replay, awaited, hold, conditions, handlers } = polled
     for (;;) {
       // By the next turn, each branch has reached its next step.
       await turns.next()
@@ -100,7 +97,7 @@ export class Scheduler {
       // Each turn does at most one of these, in this order.
       if (this.#giveOutcome()) continue
       if (this.#announceIdle()) continue
-      if (outcomes.releaseHeld()) continue
+      if (hold.release()) continue
       if (!isDone() && (conditions.endOne() || this.#endOneWait(polled))) continue
       const hasToWait = this.#waitingBranches > 0 || replay.isHolding
       const stays = !isDone() && this.#stays.values().some((mustStay) => mustStay())
@@ -113,7 +110,7 @@ export class Scheduler {
       // Work is in flight. Store the progress so far, and sleep until something happens.
       this.#wakeUp = Promise.withResolvers()
       if (journal.lifecycle.hasUnsavedChanges) void this.save()
-      const mayEndWait = !isDone() && (this.#waitingBranches > 0 || handlers.isListening)
+      const mayEndWait = !isDone() && (this.#waitingBranches > 0 || handlers.isListening || hold.needsInbox)
       if (mayEndWait) signals.watch()
       const timer = mayEndWait ? this.#notifyWhenDue(stays) : undefined
       await this.#wakeUp.promise
@@ -251,9 +248,10 @@ export class Scheduler {
   }
 
   /** Only one at a time: the winner of a race must end the other waits before they take a signal. */
-  #endOneWait({ signals }: Polled): boolean {
+  #endOneWait({ signals, hold }: Polled): boolean {
     const signal = signals.take()
     if (signal !== 'none') return signal !== 'wait'
+    if (hold.releaseOutcomes()) return true
     if (this.dueMs > this.#deps.journal.world.clock.wallMs()) return false
     this.#timers.pop()?.run?.()
     return true

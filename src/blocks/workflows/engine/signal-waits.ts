@@ -14,7 +14,15 @@ import { type CheckedSignal, checkSignal, schemaOf, validated } from './signal-c
 
 type Deps = Pick<
   Components,
-  'journal' | 'definition' | 'scheduler' | 'attempts' | 'outcomes' | 'awaited' | 'failures' | 'handlers'
+  | 'journal'
+  | 'definition'
+  | 'scheduler'
+  | 'attempts'
+  | 'outcomes'
+  | 'hold'
+  | 'awaited'
+  | 'failures'
+  | 'handlers'
 >
 
 interface Wait {
@@ -118,11 +126,12 @@ export class SignalWaits {
    */
   take(): 'taken' | 'none' | 'wait' | 'again' {
     const { inbox, run, record } = this.#deps.journal
-    const { handlers, outcomes, attempts } = this.#deps
+    const { handlers, hold, attempts } = this.#deps
     if (!this.#needsInbox) return 'none'
     if (this.#isDeciding) return 'wait'
     // No signal overtakes a message that waits for its handler, or a held outcome that may decide a race.
-    let isBlocked = outcomes.isHolding
+    const { awaitsQueue } = hold
+    let isBlocked = hold.isHolding && !awaitsQueue
     this.#blockedTopics.clear()
     for (const [id, entry] of inbox) {
       const isClaimed = this.#claims.get(id)
@@ -140,7 +149,9 @@ export class SignalWaits {
         if (this.#waiters.has(topic) && attempts.size > 0) return 'wait'
         continue
       }
-      const waiter = isDropped ? undefined : (this.#waiterFor(topic, entry) ?? handlers.waiterFor(entry))
+      const isForHandler = awaitsQueue && entry.signal !== undefined
+      const wait = isDropped || isForHandler ? undefined : this.#waiterFor(topic, entry)
+      const waiter = isDropped ? undefined : (wait ?? handlers.waiterFor(entry))
       if (waiter === 'again' || waiter === 'wait') return waiter
       const mayBeAwaitedLater = !isDropped && (entry.signal !== undefined || this.#expectedEnds.has(id))
       if (!waiter && mayBeAwaitedLater) continue
@@ -166,14 +177,14 @@ export class SignalWaits {
     journal.parts.runs.listen(journal.path, 'signal', () => this.refresh(), this.#watchingUntil)
   }
 
-  /** While a handler works, a timer that comes due must know whether further messages have come in time. */
+  /** True if a branch waits for a signal that the last `take` has left behind the messages of a handler. */
+  get hasBlockedWait(): boolean {
+    return this.#blockedTopics.values().some((topic) => this.#waiters.has(topic))
+  }
+
   get #needsInbox(): boolean {
-    const { handlers, outcomes, scheduler } = this.#deps
-    return (
-      this.#waiters.size > 0 ||
-      handlers.isListening ||
-      (outcomes.isHandlerWorking && scheduler.dueMs < Infinity)
-    )
+    const { handlers, hold } = this.#deps
+    return this.#waiters.size > 0 || handlers.isListening || hold.needsInbox
   }
 
   #waitForDecision(work: Promise<unknown>): 'wait' {

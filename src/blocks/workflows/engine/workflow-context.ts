@@ -303,7 +303,8 @@ export interface WorkflowContext<NextInput = unknown> {
   ): Promise<Update<Value, Reply>>
   /**
    * Handles every signal with this name, whatever the function is doing. Handlers run one at a time, in order of
-   * arrival, and may call steps. The function does not resume during those steps. An error counts as the function's.
+   * arrival, and may call steps. The function waits up to 5 seconds for those, and then goes on beside the handler.
+   * An error counts as the function's.
    *
    * @example
    * ```ts

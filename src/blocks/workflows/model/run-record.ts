@@ -476,6 +476,11 @@ export function isCommit({ steps }: RunRecord): boolean {
   return steps[0]?.isBranch === true
 }
 
+/** The `order` of the next outcome that the function gets. */
+export function nextOrderIn({ steps }: RunRecord): number {
+  return steps.reduce((next, { order = -1 }) => Math.max(next, order + 1), 0)
+}
+
 export function hasEnded({ status }: RunRecord): boolean {
   return !isOpen(status)
 }
