@@ -165,7 +165,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
     const { world, warnings } = warnedWorld()
     await using althing = await open('memory:', { world: impatient(world) })
     const outbox = await althing.transactions.outbox('mails', postgres(pool))
-    const add = (data) => postgres(pool).transaction((db) => outbox.add(db, { topic: 't', data }))
+    const add = (data: number) => postgres(pool).transaction((db) => outbox.add(db, { topic: 't', data }))
     const sent: unknown[] = []
     await add(1)
     outbox.relay({ to: { send: ({ data }) => sent.push(data) } })

@@ -6,8 +6,9 @@ import { z } from 'zod'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { testWorkflow } from '../../programs/testing/workflows/index.ts'
+import type { Althing } from '../althing.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './engine/workflow-context.ts'
+import type { RunningStep, WorkflowContext } from './engine/workflow-context.ts'
 
 const minuteMs = 60_000
 const answer = (status: number) => new Response(null, { status })
@@ -101,8 +102,17 @@ describe('a bare 404', () => {
 })
 
 describe('a final status', () => {
+  type Lease = {
+    age?: string
+    mail: (step: RunningStep) => unknown
+    compensate?: () => void
+    attempts?: number
+  }
   const thrown = (status: number) => Promise.reject(Object.assign(new Error('no'), { status }))
-  const leasesOf = ({ workflows }, { age = '30d', mail, compensate = () => {}, ...options }) =>
+  const leasesOf = (
+    { workflows }: Althing,
+    { age = '30d', mail, compensate = () => {}, ...options }: Lease,
+  ) =>
     workflows.open('lease', async (workflow) => {
       await workflow.step('deposit', () => {}, { compensate })
       await workflow.sleep('month', age)
@@ -111,7 +121,7 @@ describe('a final status', () => {
 
   test.each([thrown, answer])('after a month parks the run until it passes, and undoes nothing', (refuse) =>
     testWorkflow(async ({ althing, sleep: pass }) => {
-      const [compensate, mail] = [vi.fn(), vi.fn((): unknown => refuse(422))]
+      const [compensate, mail] = [vi.fn(), vi.fn<Lease['mail']>(() => refuse(422))]
       const leases = leasesOf(althing, { mail, compensate })
       await leases.start(null, { id: '1' })
       await pass(30 * 1_440 * minuteMs + minuteMs)
@@ -218,7 +228,7 @@ describe('without a limit of the user', () => {
     ['takes one late answer', () => {}, ['accepted', 'duplicate'], 'completed'],
     [
       'takes none once the run has gone past it',
-      (workflow) => workflow.step('close', () => {}),
+      (workflow: WorkflowContext) => workflow.step('close', () => {}),
       ['too-late', 'too-late'],
       'parked',
     ],

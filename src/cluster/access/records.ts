@@ -65,7 +65,11 @@ const namePattern = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 /** Validates the name of a user, role or group. Throws `invalid-argument`. */
 export function validateName(field: string, name: unknown): asserts name is string {
   if (typeof name === 'string' && namePattern.test(name)) return
-  throw invalidArgument(field, name, '1 to 64 letters, digits, dots, dashes, underscores or @')
+  throw invalidArgument(
+    field,
+    name,
+    '1 to 64 letters, digits, dots, dashes, underscores or @, beginning with a letter or digit',
+  )
 }
 
 const maxKeyBytes = 4 * 1024

@@ -54,7 +54,8 @@ export const errorCodes = {
    */
   'lease-not-found': { retryable: false },
   /**
-   * The client's session was evicted, so the store cannot tell whether a retry was already applied.
+   * The store remembers each client's recent writes, to recognise retries. It has forgotten this client, so it
+   * cannot tell whether this write was already applied.
    * Remedy: Read whether the change happened. If not, call again.
    */
   'session-expired': { retryable: false },
@@ -87,19 +88,19 @@ export const errorCodes = {
   /**
    * The engine lacks a guarantee that the block needs. Or the cluster's protocol lacks a capability:
    * `details` names both.
-   * Remedy: Use another engine, or accept this by name in the options of `open`.
+   * Remedy: Use another engine, or pass the guarantee's name to `open`, as in `accept: ['fencing']`.
    */
   'missing-guarantee': { retryable: false },
   /**
-   * The other side has another version, protocol, member key or cluster, or is not Althing. Or a message, folder,
-   * database or backup is too new for this program.
-   * Remedy: Check the address, version and cluster name. If the data is too new, use a newer Althing: the data is
-   * intact, and a message waits.
+   * The other side has another version, protocol, PBFT public key or cluster, or is not Althing. Or a message,
+   * folder, database or backup is too new for this program.
+   * Remedy: Check the address, version and cluster name. If the data is too new, use a newer Althing. The data is
+   * intact.
    */
   'incompatible-peer': { retryable: false },
   /**
    * Data is damaged. For a file, the message names the file and the offset. Nothing was skipped or deleted.
-   * Remedy: Keep the folder and replace the node. For a backup, use another one.
+   * Remedy: Replace the node, and keep its damaged folder for diagnosis. For a backup, use another one.
    */
   corrupt: { retryable: false },
   /**
@@ -123,7 +124,7 @@ export const errorCodes = {
    */
   unauthenticated: { retryable: false },
   /**
-   * The store, a shard, the leases or the leader's disk are full. Reads, deletes and clean-up still work.
+   * The store, a shard or the leader's disk is full, or there are too many leases. Reads and deletes still work.
    * Remedy: Ask `althing doctor` which limit it is. Then delete keys, keep less history (`--keep`,
    * `--keep-revisions`), raise the quota (`althing quota 16GiB`), or free disk space. Writes resume by
    * themselves.
@@ -137,7 +138,7 @@ export const errorCodes = {
   'not-member': { retryable: false },
   /**
    * An answer breaks the protocol: a defect of Althing.
-   * Remedy: Report it, with the cause and both versions.
+   * Remedy: Report it, with the `cause` and the versions of client and server.
    */
   internal: { retryable: false },
 } as const satisfies Readonly<Record<string, { readonly retryable: boolean }>>
