@@ -122,6 +122,32 @@ test('a streamed question can be answered before its run ends, and the answer is
   expect([textsOf(output), askedIn(output)]).toMatchObject([['early yes'], [{ value: 'late?' }]])
 })
 
+test('an answer whose node fails can be sent again, and a message during the payment comes after its result', async () => {
+  const althing = await inMemory()
+  const { reached, open, pass } = gate()
+  let isDown = true
+  let payments = 0
+  const pay: Node = async ({ messages }) => {
+    if (messages.length > 1) return says('bye')
+    interrupt('pay?')
+    if (isDown) throw new Error('no connection')
+    await pass()
+    return says(`receipt ${++payments}`)
+  }
+  const builder = new StateGraph(MessagesAnnotation).addNode({ pay }).addEdge(START, 'pay')
+  const chat = durableGraph(althing, 'chat', builder.compile({ checkpointer: new AlthingSaver(althing) }))
+  const [question] = askedIn(await chat.invoke({ messages: ['pay'] }, thread))
+  const approve = () => chat.invoke(new Command({ resume: { [question?.id ?? '']: true } }), thread)
+  await expect(approve()).rejects.toThrow('no connection')
+  isDown = false
+  const paying = approve()
+  await Promise.race([reached, paying])
+  const { id } = await chat.start({ messages: ['and now?'] }, thread)
+  open()
+  expect(textsOf(await chat.result(id))).toEqual(['pay', 'receipt 1', 'and now?', 'bye'])
+  await expect(approve()).rejects.toMatchObject(conflict)
+})
+
 test('a streamed breakpoint can be passed before its run ends', async () => {
   const althing = await inMemory()
   const { open, pass } = gate()
