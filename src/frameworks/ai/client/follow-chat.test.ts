@@ -205,7 +205,7 @@ test('an open page drops an erased chat, although its rows go after its turns', 
     await chat.erase('ada')
     await wait(2)
     rows.messages = []
-    await wait(30)
+    await wait(2)
     expect(texts()).toEqual([])
   }))
 

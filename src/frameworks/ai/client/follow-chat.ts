@@ -23,6 +23,8 @@ const retryMs = 1_000
 const sendAttempts = 5
 /** A hidden tab holds no connection, since a browser has only six for a site without HTTP/2. */
 const hiddenPollMs = 3_000
+/** The application deletes its own rows after an erasure. A page that still has messages loads them this often more. */
+const loadsAfterErasure = 30
 
 /**
  * Shows the turns that the server or another tab begins, and resumes an answer whose connection was cut. It runs in a
@@ -146,18 +148,18 @@ export class ChatFollower<Message extends UIMessage = UIMessage> {
 
   async #listen(): Promise<void> {
     const { signal } = this.#closed
-    for (let failures = 0, wasErased = false; !signal.aborted;) {
+    for (let failures = 0, loadsLeft = 0; !signal.aborted;) {
       try {
         const last = this.#news
         const isHidden = last !== undefined && this.#surroundings.isHidden()
-        if (isHidden) await this.#surroundings.pause(hiddenPollMs)
-        const after = isHidden ? '' : (last?.cursor ?? '')
+        if (isHidden || loadsLeft > 0) await this.#surroundings.pause(isHidden ? hiddenPollMs : retryMs)
+        const after = isHidden || loadsLeft > 0 ? '' : (last?.cursor ?? '')
         const news = (await this.#newsAfter(after)) ?? (last as ChatNews<Message>)
         const isNew = news.cursor !== last?.cursor
         failures = 0
-        if (signal.aborted || !(isNew || wasErased)) continue
-        // The application deletes its own rows after an erasure, so the page loads them once more.
-        wasErased = isNew && news.isEmpty && last !== undefined
+        if (signal.aborted || !(isNew || loadsLeft > 0)) continue
+        if (isNew) loadsLeft = news.isEmpty && last !== undefined ? loadsAfterErasure : 0
+        else loadsLeft = this.#chat.messages.length === 0 ? 0 : loadsLeft - 1
         this.#news = { ...news }
         for (const id of news.accepted) this.#stored.add(id)
         void this.#show()
