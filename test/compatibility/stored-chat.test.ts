@@ -1,5 +1,6 @@
-// The sample was recorded from this chat: an answer that waits for an approval and for its save, and a queued message of
-// the server behind it. Never edit it.
+// The samples were recorded from this chat. `chat-turns` has an answer that waits for an approval and for its save, and a
+// queued message of the server behind it. `chat-approved-call` has a message that waits for an approved call. Never edit
+// them.
 import { readFileSync } from 'node:fs'
 import { convertToModelMessages, jsonSchema, streamText, tool, type UIMessage } from 'ai'
 import { expect, test } from 'vitest'
@@ -10,7 +11,7 @@ import { ChatPage } from '../../src/frameworks/ai/chat-page.test-support.ts'
 import { openChat } from '../../src/frameworks/ai/index.ts'
 import { call, finish, modelOf, outline, text } from '../../src/frameworks/ai/turn-scene.test-support.ts'
 
-function chatOf({ store, world }: App, save: (messages: UIMessage[]) => unknown, saved: () => UIMessage[]) {
+function chatOf({ store, world }: App, save: (messages: UIMessage[]) => unknown, saved?: () => UIMessage[]) {
   const model = modelOf(({ prompt }) =>
     prompt.length === 1 ? [call('1', 'pay'), finish('tool-calls')] : [...text(`${prompt.length}`), finish()],
   )
@@ -21,18 +22,38 @@ function chatOf({ store, world }: App, save: (messages: UIMessage[]) => unknown,
         ...durable({ model, tools, toolApproval: { pay: 'user-approval' } }),
         messages: await convertToModelMessages(messages, { ignoreIncompleteToolCalls: true }),
       }).toUIMessageStream(),
-    loadMessages: saved,
-    onMessage: ({ messages }) => save(messages),
+    ...(saved && { loadMessages: saved, onMessage: ({ messages }) => save(messages) }),
     onEnd: ({ messages }) => save(messages),
   })
 }
 
+async function restore({ store }: App, sample: string): Promise<void> {
+  const stored = JSON.parse(
+    readFileSync(new URL(`./testdata/${sample}.json`, import.meta.url), 'utf8'),
+  ) as Record<string, { base64?: string }>
+  const then = Object.entries(stored).map(([key, value]) =>
+    value.base64 === undefined
+      ? putJson(key, value)
+      : ({ op: 'put', key, value: Buffer.from(value.base64, 'base64') } as const),
+  )
+  await store.txn({ then })
+}
+
+test('a stored message that waits for an approved call gets its result', () =>
+  simulate(async (app) => {
+    await restore(app, 'chat-approved-call')
+    let saved: UIMessage[] = []
+    chatOf(app, (messages) => (saved = messages))
+    await sleep(app.world, 60_000)
+    expect([saved[1]?.parts[1], saved.slice(2).flatMap(outline)]).toMatchObject([
+      { output: 'paid' },
+      ['And now?', '4'],
+    ])
+  }))
+
 test('a stored chat with an unsaved answer and a queued message goes on', () =>
   simulate(async (app) => {
-    const stored = JSON.parse(
-      readFileSync(new URL('./testdata/chat-turns.json', import.meta.url), 'utf8'),
-    ) as object
-    await app.store.txn({ then: Object.entries(stored).map(([key, value]) => putJson(key, value)) })
+    await restore(app, 'chat-turns')
     let saved: UIMessage[] = []
     const chat = chatOf(
       app,

@@ -1,6 +1,7 @@
 import type { Mutation } from './mutation.ts'
 
 const orderTests = 'frameworks/ai/chat-order.test.ts'
+const approvalTests = 'frameworks/ai/chat-approvals.test.ts'
 const partTests = 'frameworks/ai/turn-parts.test.ts'
 
 export const chatMutations: readonly Mutation[] = [
@@ -39,6 +40,15 @@ export const chatMutations: readonly Mutation[] = [
     source: 'the conversation is the saved one, plus the unsaved turns',
     test: orderTests,
     title: 'saves that fail',
+  },
+  {
+    name: 'chat-message-aborts-an-approved-call',
+    file: 'frameworks/ai/chat-order.ts',
+    find: 'if (mayFinish && (await records.runsApprovedCall(id))) return false',
+    replace: '',
+    source: 'a result that arrives late is kept',
+    test: approvalTests,
+    title: 'a message waits for a call that a rule has approved',
   },
   {
     name: 'chat-keeps-its-clients-open',

@@ -12,7 +12,7 @@ async function answer({ user, messages, durable }: ChatTurn) {
       tools,
       toolApproval: { mail: 'user-approval' },
       onStepEnd: ({ usage }) => db.charge(user, usage.totalTokens),
-      messages: await convertToModelMessages(messages),
+      messages: await convertToModelMessages(messages, { tools, ignoreIncompleteToolCalls: true }),
       stopWhen: isStepCount(20),
       experimental_transform: smoothStream(),
     }),

@@ -9,7 +9,7 @@ async function answer(user: string, messages: UIMessage[], chatId: string) {
     tools,
     toolApproval: { mail: 'user-approval' },
     onStepEnd: ({ usage }) => db.charge(user, usage.totalTokens),
-    messages: await convertToModelMessages(messages),
+    messages: await convertToModelMessages(messages, { tools, ignoreIncompleteToolCalls: true }),
     stopWhen: isStepCount(20),
     experimental_transform: smoothStream(),
   })

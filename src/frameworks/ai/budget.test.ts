@@ -1,9 +1,11 @@
 import { createAnthropic } from '@ai-sdk/anthropic'
 import { convertToModelMessages, generateText, isStepCount, jsonSchema, streamText, tool } from 'ai'
 import { expect, onTestFinished, test } from 'vitest'
-import { open } from '../../blocks/althing.ts'
+import { Althing, open } from '../../blocks/althing.ts'
+import { simulate } from '../../core/block/test-bed.test-support.ts'
 import { ChatPage } from './chat-page.test-support.ts'
-import { durable, openChat } from './index.ts'
+import { answerWith } from './chat-scene.test-support.ts'
+import { durable, openChat, type RetryNotice } from './index.ts'
 import { call, callingModel, finish, modelOf, scene, text } from './turn-scene.test-support.ts'
 
 /** The test model reports this many for each call. */
@@ -73,3 +75,23 @@ test("a chat's page learns that its user has used the quota, and another user go
     openChat(althing, 'other', { answer: () => new ReadableStream(), budget: {} as never }),
   ).toThrow(/budget/)
 })
+
+test.each([
+  ['1d', 'parked quota', []],
+  ['20s', undefined, ['retrying quota']],
+] as const)("a chat's page waits for a quota only if that refills soon: every %s", (every, error, notices) =>
+  simulate(async ({ store, world }) => {
+    const althing = new Althing(store, { ...world, logger: { log() {} } })
+    const chat = openChat(althing, 'chat', {
+      budget: althing.resilience.budget('model', { tokens: 1e6, perKey: { tokens: 10, every } }),
+      onError: (_, { state, kind }) => `${state} ${kind}`,
+      answer: answerWith(modelOf(() => [...text('Hello'), finish()])),
+    })
+    const heard = new Set<string>()
+    const page = new ChatPage((request) => chat.handle(request, { user: 'ada' }), {
+      onData: ({ data }) => void heard.add((data as RetryNotice).text),
+    })
+    for (const _ of [1, 2]) await page.sendMessage({ text: 'hi' })
+    expect([page.error?.message, [...heard]]).toEqual([error, notices])
+  }),
+)

@@ -1,5 +1,6 @@
 import type { UIMessage, UIMessageChunk } from 'ai'
 import type { LiveEncoder } from '../../blocks/bus/live/live-extensions.ts'
+import { cursorOf } from '../../blocks/bus/live/live-records.ts'
 import type { LiveEvent } from '../../blocks/bus/live/live-types.ts'
 import { lineOf, UiMessageEncoder } from '../../blocks/bus/live/ui-message-encoder.ts'
 import { messageIdOf } from './durable-stream.ts'
@@ -8,11 +9,18 @@ import { chunksOf, continuedBy, OpenApprovals } from './ui-message.ts'
 export const isTransient = (chunk: UIMessageChunk): boolean =>
   'transient' in chunk && chunk.transient === true
 
+function attemptOf(eventId: string): string | undefined {
+  const cursor = cursorOf(eventId)
+  return typeof cursor === 'object' ? cursor.id : undefined
+}
+
 const stopReasons: unknown[] = ['terminated', 'cancelled', 'erased']
 
 /** Encodes a turn's live stream as one HTTP response for `useChat`. It sends each transient part at most once. */
 export class ChatEncoder implements LiveEncoder {
   expectsDraft = false
+  /** An event of an attempt that has been retried. The stream has its chunks until the next attempt replaces them. */
+  failedAt: string | undefined
   readonly #encoder: UiMessageEncoder
   readonly #messageId: string
   readonly #messages: readonly UIMessage[]
@@ -57,6 +65,7 @@ export class ChatEncoder implements LiveEncoder {
     }
     if (event.type === 'end' && stopReasons.includes(event.error)) return this.#stop()
     if (event.type !== 'chunk') return this.#encoder.encode(event)
+    if (this.failedAt !== undefined && attemptOf(event.id) === attemptOf(this.failedAt)) return ''
     if (event.data.type === 'error') return this.#end(event.data)
     this.#approvals.see(event.data)
     this.#hasStarted ||= !isTransient(event.data)

@@ -78,11 +78,14 @@ export class ChatOrder {
     return true
   }
 
-  /** Stops the running turn and the user's waiting ones. It waits a little for their saves, and tries a failing one now. */
-  async stop(key: string, unlessListed?: string): Promise<void> {
+  /**
+   * Stops the running turn and the user's waiting ones, for the user's Stop or `by` a turn that is about to be added.
+   * It waits a little for their saves, and tries a failing one now.
+   */
+  async stop(key: string, by?: ListedTurn): Promise<void> {
     // A request that stops the previous turn must not stop its own, which a copy of it may have added meanwhile.
     const change = (turns: TurnList) =>
-      turns.some(({ id }) => id === unlessListed) ? undefined : stopped(turns)
+      turns.some(({ id }) => id === by?.id) ? undefined : stopped(turns, by)
     const list = (await this.#parts.state.change(key, change)) ?? []
     const ending = list.filter((turn) => isOpen(turn) && (turn.state !== 'waiting' || turn.isStopped))
     if (list.some(isOpen)) await this.retrySaves(key, ending)
@@ -141,7 +144,7 @@ export class ChatOrder {
 
   /** Resolves with true if the list may have changed. */
   async #advanceTurns(reading: ChatReading): Promise<boolean> {
-    const { world, state, runs, endRuns } = this.#parts
+    const { world, state, records, runs, endRuns } = this.#parts
     const { key, list } = reading
     const next = nextOf(list, world.clock.wallMs())
     if (next === undefined) return false
@@ -163,6 +166,9 @@ export class ChatOrder {
     }
     // A turn whose first save has begun is complete, and ends by itself.
     if (next.do !== 'stop' || isSaving(status)) return false
+    // The turn stores its calls' results and then reads the list, so it finds the stop if this has not found those.
+    const mayFinish = next.turn.finishesCalls === true && status.parked === undefined
+    if (mayFinish && (await records.runsApprovedCall(id))) return false
     await runs
       .terminate(id, { reason: 'the user stopped it, or sent another message' })
       .catch(ifError('not-found'))

@@ -4,15 +4,17 @@ import type { UIMessage } from 'ai'
 import { runOfCurrentStep } from '../../blocks/workflows/engine/function-pass.ts'
 import { randomId } from '../../core/block/names.ts'
 import { refusal } from '../../core/contracts/errors.ts'
+import { retryApproval } from './approval-retry.ts'
 import { outdatedText } from './chat-history.ts'
 import { assertRoom } from './chat-order.ts'
 import type { ChatParts } from './chat-parts.ts'
 import { answeredIn, assertFits, assertMessages, continuesCalls, type Sent } from './chat-request.ts'
 import { type ChatReading, shortDigest } from './chat-state.ts'
 import type { WhenBusy } from './conversation.ts'
+import { hasOpenCall, isBehind } from './known-calls.ts'
 import { currentOf, isActive, isOpen, type ListedTurn, type TurnList } from './turn-list.ts'
 import type { TurnRequest } from './turn-records.ts'
-import { continuedBy, withClosedApprovals } from './ui-message.ts'
+import { continuedBy, withClosedApprovals, withClosedCalls } from './ui-message.ts'
 
 /** A page's POST. */
 export interface Post {
@@ -25,6 +27,12 @@ export interface Post {
   readonly arrivedMs: number
   /** The application's function that saves the message, and returns the conversation. */
   readonly conversationOf: ((sent: Sent) => UIMessage[] | PromiseLike<UIMessage[]>) | undefined
+}
+
+/** The turn that answers a POST. `after` is the last event of an attempt that the POST has retried. */
+export interface Posted {
+  readonly id: string
+  readonly after?: string | undefined
 }
 
 /** How long a Stop waits for the POST that it names. An approval is fast, and a user may give it after a Stop. */
@@ -51,8 +59,8 @@ export class ChatPosts {
     this.#parts = parts
   }
 
-  /** Resolves with the id of the turn that answers this POST. An earlier copy of it may have started that. */
-  async post(post: Post): Promise<string> {
+  /** An earlier copy of this POST may have started its turn. */
+  async post(post: Post): Promise<Posted> {
     const { state, order } = this.#parts
     const { request } = post
     const key = state.keyOf(request)
@@ -63,15 +71,19 @@ export class ChatPosts {
     const previous = currentOf(reading.list)
     for (let mustAdd = isNew; mustAdd; reading = await state.read(key)) {
       const turn = await this.#listed(post, id, digest, reading.list)
-      if (await this.#add(post, reading, turn, previous)) return id
+      if (await this.#add(post, reading, turn, previous)) return { id }
       mustAdd = (await order.statusOf(id)) === undefined
     }
     // A turn that follows an approval is tagged with the user's decision. Another tab may have decided otherwise.
     if ((await order.statusOf(id))?.tags?.[0] !== tagsOf(request)[0])
       refusing(() => conflict('This approval already has another answer'))
+    const last = messages.at(-1) as UIMessage
+    const retry =
+      answeredIn(request).length > 0 ? await retryApproval(this.#parts, { key, id }, last) : undefined
+    if (retry === 'outdated') return refusing(() => conflict(outdatedText))
     // The copy that has added the turn may have crashed before this.
     await order.advance(key, false)
-    return id
+    return { id, ...retry }
   }
 
   /** Adds a message of the server. `key` makes it idempotent. */
@@ -92,7 +104,7 @@ export class ChatPosts {
       sender,
     } as const
     for (let isRetry = false; (await order.statusOf(id)) === undefined; isRetry = true) {
-      const stored = await records.newTurn(id, request, true, isRetry)
+      const stored = await records.newTurn(id, request, { loads: true }, isRetry)
       if (await order.add(await state.read(key), turn, stored, { tags: [], whenBusy }))
         return { id, isNew: true }
     }
@@ -152,14 +164,19 @@ export class ChatPosts {
     const last = request.messages.at(-1) as UIMessage
     const continues = continuedBy(request.messages) !== undefined
     const current = currentOf(list)
-    if (current !== undefined && continuesCalls(last) && (await this.#answerOf(current, last.id)) !== last.id)
+    if ((await this.#rivalOf(request, list)) !== undefined)
+      refusing(() => conflict('This tool call already has another result'))
+    if (
+      current !== undefined &&
+      current.id !== id &&
+      continuesCalls(last) &&
+      (await this.#hasLeft(current, last))
+    )
       refusing(() => conflict(outdatedText))
     // An edit or a stopped message may still wait for the current turn to end. It would go ahead of this one.
     const movesOn = ({ state, continues, replaces, isStopped }: ListedTurn): boolean =>
       state === 'waiting' && !continues && (replaces ?? isStopped) === true
     if (continuesCalls(last) && list.some(movesOn)) refusing(() => conflict(outdatedText))
-    if ((await this.#rivalOf(request, list)) !== undefined)
-      refusing(() => conflict('This tool call already has another result'))
     const { trigger, messageId } = request.body
     const isKnown = list.some(({ message }) => message === last.id)
     const replaces = !continues && (isKnown || trigger === 'regenerate-message' || messageId === last.id)
@@ -174,13 +191,15 @@ export class ChatPosts {
     }
   }
 
-  /** The id of a turn's answer, or `unknown` if the turn has expired. */
-  async #answerOf(
-    { id, answer, continues, message }: ListedTurn,
-    unknown: string,
-  ): Promise<string | undefined> {
-    if (continues) return message
-    return answer ?? (await this.#parts.records.read(id))?.answer.id ?? unknown
+  /** Whether the turn has another answer than the one that a page has sent, or has got further with its calls. */
+  async #hasLeft(turn: ListedTurn, sent: UIMessage): Promise<boolean> {
+    const answerId = turn.continues ? turn.message : turn.answer
+    if ((answerId ?? sent.id) !== sent.id) return true
+    if (!turn.continues && answerId !== undefined) return false
+    const answer = (await this.#parts.records.read(turn.id))?.answer
+    if (answer === undefined) return false
+    // The approvals of a running turn are taken, although they have no results yet.
+    return answer.id !== sent.id || isBehind(sent, isActive(turn) ? withClosedCalls(answer) : answer)
   }
 
   /** Resolves with false if the chat has changed meanwhile. `previous` was its current turn when the POST arrived. */
@@ -190,36 +209,25 @@ export class ChatPosts {
     turn: ListedTurn,
     previous: ListedTurn | undefined,
   ): Promise<boolean> {
-    const { options, state, records, order, history } = this.#parts
+    const { options, state, records, order } = this.#parts
     const { request, conversationOf } = post
     const loads = options.loadMessages !== undefined
     let reading = first
-    let messages = loads ? request.messages.slice(-1) : request.messages
     refusing(() => assertRoom(reading.list))
     if (!loads && reading.list.some(isOpen)) {
       // The conversation must have the previous answer, and the question must be saved after it.
-      await order.stop(reading.key, turn.id)
+      await order.stop(reading.key, turn)
       reading = await state.read(reading.key)
       if (reading.list.some((other) => other.id === turn.id || (isActive(other) && other.isStopped !== true)))
         return false
     }
-    const sent = new Set(messages)
-    if (conversationOf !== undefined) {
-      const { chatId, body } = request
-      messages = await conversationOf({ chatId, messages, body })
-      // A malformed result is the application's fault, but the user's attachments can make it too large.
-      assertMessages('messages', messages)
-      refusing(() => assertFits(messages))
-    }
-    // The page's own conversation counts as it is, however slow the saves are.
-    const isLoaded = messages.some((message) => !sent.has(message))
-    if (isLoaded) messages = await history.withUnsavedAnswers(messages, reading.list)
-    if (!loads) messages = withClosedApprovals(messages)
+    const messages = loads ? request.messages.slice(-1) : await this.#conversationOf(post, reading.list)
+    const after = loads ? undefined : reading.list.find(({ state }) => state === 'running')?.id
     const whenBusy = await this.#whenBusy(post, turn, reading.list)
     const isWhole = (!loads && (conversationOf !== undefined || messages.length > 1)) || undefined
     const ids = reading.list.map(({ id }) => id)
     for (let isRetry = false; ; isRetry = true) {
-      const stored = await records.newTurn(turn.id, { ...request, messages }, loads, isRetry)
+      const stored = await records.newTurn(turn.id, { ...request, messages }, { loads, after }, isRetry)
       // A turn that was stopped early is still added, so that its question is saved.
       const isStopped = wasStoppedEarly(post, reading, previous) || undefined
       if (
@@ -239,7 +247,28 @@ export class ChatPosts {
     }
   }
 
-  /** An edit, a regeneration or an approval never waits. */
+  /** The conversation of a chat without `loadMessages`. */
+  async #conversationOf({ request, conversationOf }: Post, list: TurnList): Promise<UIMessage[]> {
+    const { records, history } = this.#parts
+    const { chatId, body } = request
+    const current = currentOf(list)
+    let { messages } = request
+    // The application may save what it gets here. Each turn passes on what it has learnt, so the current one knows all.
+    if (current !== undefined && messages.slice(0, -1).some(hasOpenCall))
+      messages = await records.withCallsOf(current.id, messages)
+    const sent = new Set(messages)
+    if (conversationOf !== undefined) {
+      messages = await conversationOf({ chatId, messages, body })
+      // A malformed result is the application's fault, but the user's attachments can make it too large.
+      assertMessages('messages', messages)
+      refusing(() => assertFits(messages))
+    }
+    // Otherwise the page's own conversation counts as it is, however slow the saves are.
+    const isLoaded = messages.some((message) => !sent.has(message))
+    return withClosedApprovals(isLoaded ? await history.withUnsavedAnswers(messages, list) : messages)
+  }
+
+  /** An edit, a regeneration or an approval never queues. */
   async #whenBusy({ whenBusy }: Post, turn: ListedTurn, list: TurnList): Promise<WhenBusy> {
     const current = currentOf(list)
     if (whenBusy === 'stop' || turn.continues || turn.replaces) return 'stop'

@@ -7,6 +7,7 @@ import { bytesFromText } from '../../core/base/bytes.ts'
 import { ChatEncoder, isTransient } from './chat-encoder.ts'
 import { cursorOf } from './chat-history.ts'
 import type { ChatParts } from './chat-parts.ts'
+import type { Posted } from './chat-posts.ts'
 import { turnHeader } from './conversation.ts'
 import { currentOf } from './turn-list.ts'
 
@@ -24,11 +25,12 @@ const newsHeaders = {
 export function answerResponse(
   { records, options }: ChatParts,
   request: Request,
-  id: string,
+  { id, after }: Posted,
   messages: readonly UIMessage[],
   resumed?: { readonly skipped: number },
 ): Response {
   const encoder = new ChatEncoder(id, messages, resumed)
+  encoder.failedAt = after
   encoder.expectsDraft = resumed === undefined && options.worker !== false
   return records.output(id).response(request, { [ownEncoder]: encoder } as LiveResponseOptions)
 }
@@ -47,7 +49,7 @@ export async function resumedResponse(parts: ChatParts, request: Request, key: s
   // Earlier transient parts are not sent, except a final `data-retry`: the page must learn of a pending retry.
   const isRetrying = chunks.at(-1)?.type === 'data-retry'
   const skipped = chunks.filter(isTransient).length - (isRetrying ? 1 : 0)
-  return answerResponse(parts, request, turn.id, messages, { skipped })
+  return answerResponse(parts, request, { id: turn.id }, messages, { skipped })
 }
 
 /** A long poll. Its body comes once the chat has changed since the cursor `after`, and is `null` if it has not. */

@@ -11,7 +11,7 @@ import type { ChatTurn, Resource } from './chat-options.ts'
 import { saveWaitMs } from './chat-order.ts'
 import type { ChatParts } from './chat-parts.ts'
 import { messageIdOf, streamToPage } from './durable-stream.ts'
-import { isOpen, isSteered, type ListedTurn, withChange } from './turn-list.ts'
+import { currentOf, isOpen, isSteered, type ListedTurn, withChange } from './turn-list.ts'
 import { type Loaded, steps, type TurnInput, type TurnRequest } from './turn-records.ts'
 import { messageOf } from './ui-message.ts'
 
@@ -63,7 +63,10 @@ class TurnPass {
       const own = { durable, workflow, use: this.#use, tags: work.tagsOf(request) }
       return await options.answer({ ...request, ...own, messages: [...request.messages] })
     }
-    const hooks = { isSteered: loads ? async () => isSteered((await state.read(this.#key)).list) : undefined }
+    const hooks = {
+      isSteered: loads ? async () => isSteered((await state.read(this.#key)).list) : undefined,
+      onApprovedResults: () => this.#stopIfOvertaken(),
+    }
     const page = { live: records.output(id), messages: request.messages, onError: options.onError }
     const chunks = await streamToPage(workflow, page, answer, hooks)
     await this.#complete(
@@ -84,6 +87,18 @@ class TurnPass {
     // A task that has stored nothing is not interrupted. This ends it, and its commit then finds the run ended.
     this.#pass.failRunOn(() => true)
     throw reject(reason)
+  }
+
+  /** Carries out the stop by a message that came during the approved calls. If that fails, the turn ends by itself. */
+  async #stopIfOvertaken(): Promise<void> {
+    const { state, order } = this.#parts
+    if (this.#pass.isDry) return
+    try {
+      const turn = currentOf((await state.read(this.#key)).list)
+      if (turn?.finishesCalls === true) await order.advance(this.#key, false)
+    } catch (error) {
+      reportFailure(this.#pass.world, "could not stop a chat's turn after its approved calls", error)
+    }
   }
 
   #load(request: TurnRequest): Promise<Loaded> {

@@ -274,7 +274,7 @@ test('Stop during the words warns of no step that has finished', async () => {
   expect(warnings).toEqual([])
 })
 
-test('a replay that lacks a tool parks its turn, and tells the page', async () => {
+test('a replay that lacks a tool parks its turn, and tells the page that it is retried', async () => {
   let name = 'look'
   const model = modelOf(function* (request) {
     yield* text('a b ')
@@ -282,7 +282,7 @@ test('a replay that lacks a tool parks its turn, and tells the page', async () =
     name = 'find'
     throw refusal(503)
   })
-  const { page, warnings } = await chatOf({
+  const { route, warnings } = await chatOf({
     // The timer makes every call a late one, also in the replay.
     answer: (turn) =>
       answerWith(model, {
@@ -290,13 +290,14 @@ test('a replay that lacks a tool parks its turn, and tells the page', async () =
         prepareStep: () => sleep(20, undefined),
         toolApproval: () => sleep(20, undefined),
       })(turn),
-    onError: (_, { state }) => state,
+    onError: (error, { state }) => `${state} ${(error as Error).message}`,
   })
-  await page.sendMessage({ text: 'Hi' })
-  expect([page.error?.message, warnings.join()]).toEqual([
-    'parked',
-    expect.stringContaining('does not match'),
-  ])
+  const notices: unknown[] = []
+  const page = new ChatPage(route, { onData: ({ data }) => void notices.push(data) })
+  void page.sendMessage({ text: 'Hi' })
+  await expect.poll(() => JSON.stringify(notices), { timeout: 20_000 }).toMatch(/retrying .* may be missing/)
+  await expect.poll(() => warnings.join()).toContain('does not match')
+  await page.stop()
 }, 30_000)
 
 test('a replay that stops short of its history parks its turn, and tells the page', async () => {

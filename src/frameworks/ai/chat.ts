@@ -206,7 +206,7 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     const isAsync = request.headers.get('prefer') === 'respond-async'
     const conversationOf = options.messages as ChatRequestOptions['messages']
     try {
-      const id = await this.#posts.post({
+      const posted = await this.#posts.post({
         request: { ...sent, user, context },
         whenBusy,
         retryKey,
@@ -216,7 +216,7 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
       })
       // A page that follows the chat gets the answer that way.
       if (isAsync) return new Response(null, { status: 202 })
-      return answerResponse(parts, request, id, sent.messages)
+      return answerResponse(parts, request, posted, sent.messages)
     } catch (error) {
       if (isRefusal(error)) return refused(error as AlthingError)
       throw error

@@ -16,7 +16,7 @@ import { PageStream } from './page-stream.ts'
 import { answeredCallIn } from './side-calls.ts'
 import type { AnswerStream, DurableStreamOptions, MakeDurable } from './stream-options.ts'
 import type { Pipe } from './turn.ts'
-import { continuedBy, messageOf } from './ui-message.ts'
+import { continuedBy, messageOf, OpenApprovals } from './ui-message.ts'
 
 /**
  * Sends your own UI message stream to a live stream, and returns its message. After a crash or a broken reply,
@@ -52,6 +52,8 @@ export function messageIdOf(runId: string, messages: readonly UIMessage[] | unde
 interface ChatHooks {
   /** Whether a message waits to steer the turn. */
   readonly isSteered?: (() => Promise<boolean>) | undefined
+  /** Called once the stored stream has the results of all approved calls, also in a replay. It must not throw. */
+  readonly onApprovedResults?: () => Promise<void>
 }
 
 /** Runs `answer`, writes its stream to `options.live`, and resolves with all chunks of the message. */
@@ -59,7 +61,7 @@ export async function streamToPage(
   workflow: WorkflowContext,
   options: DurableStreamOptions,
   answer: (durable: MakeDurable) => AnswerStream | PromiseLike<AnswerStream>,
-  { isSteered }: ChatHooks = {},
+  { isSteered, onApprovedResults }: ChatHooks = {},
 ): Promise<UIMessageChunk[]> {
   const pass = checkedPass(workflow, options, answer)
   const page = new PageStream(pass, options.live, options.onError)
@@ -86,8 +88,13 @@ export async function streamToPage(
     const expected = 'a function that returns a UI message stream, such as result.toUIMessageStream()'
     if (!(Symbol.asyncIterator in Object(stream))) throw invalidArgument('answer', typeof stream, expected)
     const messageId = messageIdOf(workflow.id, options.messages)
-    for await (const chunk of stream)
+    const approvals = new OpenApprovals(options.messages ?? [])
+    for await (const chunk of stream) {
       page.take(chunk.type === 'finish' ? { ...chunk, ...ending } : chunk, messageId)
+      const wasRunning = approvals.isRunning
+      approvals.see(chunk)
+      if (wasRunning && !approvals.isRunning && onApprovedResults) await page.flush().then(onApprovedResults)
+    }
     page.end()
   } catch (error) {
     pass.noteFailure(error)

@@ -4,7 +4,7 @@ import { maxAttemptBytes } from '../../blocks/bus/live/live-writer.ts'
 import { isWording } from '../../blocks/bus/live/ui-message-encoder.ts'
 import type { FunctionPass, PassWatcher, Trouble } from '../../blocks/workflows/engine/function-pass.ts'
 import { housekeepingTimers } from '../../core/block/skipped-time.ts'
-import { failureKind } from '../../core/retries/failure-kind.ts'
+import { type FailureKind, failureKind } from '../../core/retries/failure-kind.ts'
 import { ReplayedOutput } from '../agents/replayed-output.ts'
 import { thrownBy } from '../agents/tool-step.ts'
 import type { DurableStreamOptions, RetryNotice } from './stream-options.ts'
@@ -15,6 +15,12 @@ import { Snapshots } from './snapshots.ts'
 const reservedBytes = 2 * 1024 * 1024
 const largeBytes = 16 * 1024
 const defaultErrorText = 'An error occurred.'
+
+/** A page waits this long for its user's quota, and through this many failed replays, which take up to a minute. */
+const maxQuotaWaitMs = 60_000
+const maxQuietReplays = 6
+const missingToolText =
+  'the turn cannot go on yet: a tool that it has called may be missing, as when an MCP server is down'
 
 const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))
 
@@ -101,6 +107,12 @@ export class PageStream implements PassWatcher {
     this.#snapshots.flush()
   }
 
+  /** Waits until the chunks so far are stored. */
+  flush(): Promise<void> {
+    this.#snapshots.flush()
+    return this.#output.flush()
+  }
+
   hasToolCall(toolCallId: string | undefined): boolean {
     return this.#toolCalls.has(toolCallId as string)
   }
@@ -156,11 +168,15 @@ export class PageStream implements PassWatcher {
   }
 
   /** The chunk that reports trouble. An `error` chunk ends the response, so a retry is a transient data part. */
-  #noticeOf({ state: actual, error: thrown, retryAtMs }: Trouble): Chunk {
-    const error = thrownBy(thrown)
+  #noticeOf(trouble: Trouble): Chunk {
+    const nowMs = this.#pass.world.clock.wallMs()
+    const { error: thrown, retryAtMs = nowMs, bug } = trouble
+    const lacksTool =
+      bug?.gap?.missing.some((name) => this.#pass.recorded(name)?.effect === 'external') === true
+    // The engine's own text advises a developer, and the application may show this one to its user.
+    const error = lacksTool ? new Error(missingToolText, { cause: thrown }) : thrownBy(thrown)
     const kind = failureKind(thrown)
-    // A bad API key or an empty account is retried too, but only an operator can fix it, so the page must not wait.
-    const state = actual === 'retrying' && (kind === 'credentials' || kind === 'credit') ? 'parked' : actual
+    const state = stateForPage(trouble, lacksTool ? 'outage' : kind, retryAtMs - nowMs)
     let text = defaultErrorText
     try {
       const customText: unknown = this.#onError?.(error, { state, kind })
@@ -169,9 +185,22 @@ export class PageStream implements PassWatcher {
       // The page gets the default text.
     }
     if (state !== 'retrying') return { type: 'error', errorText: text }
-    const data: RetryNotice = { text, kind, retryAtMs: retryAtMs ?? this.#pass.world.clock.wallMs() }
+    const data: RetryNotice = { text, kind, retryAtMs }
     return { type: 'data-retry', transient: true, data }
   }
+}
+
+/** The page waits for trouble that is likely to pass soon by itself, whatever the state of the run. */
+function stateForPage({ state, bug }: Trouble, kind: FailureKind, waitMs: number): Trouble['state'] {
+  if (bug !== undefined) {
+    // `answer` connects to its MCP servers in each replay. If one is down, it throws, or goes on without those tools.
+    const mayPass = kind === 'outage' || kind === 'rate-limit'
+    return mayPass && bug.passes <= maxQuietReplays ? 'retrying' : state
+  }
+  // A bad API key or an empty account is retried too, but only an operator can fix it.
+  const isLasting =
+    kind === 'credentials' || kind === 'credit' || (kind === 'quota' && waitMs > maxQuotaWaitMs)
+  return state === 'retrying' && isLasting ? 'parked' : state
 }
 
 /** Leaves out a tool chunk's data. The chunk must stay: the page needs a tool's first chunk, and awaits its last. */

@@ -46,7 +46,7 @@ export type AnswerStream = ReadableStream<UIMessageChunk> | AsyncIterable<UIMess
 
 /** What has become of a turn after an error. */
 export interface TurnTrouble {
-  /** `retrying`: it goes on by itself. `parked`: it waits for a fix, such as a new API key. */
+  /** `retrying`: it goes on by itself. `parked`: it waits for a fix, such as a new API key, or for its user's quota. */
   readonly state: 'retrying' | 'parked' | 'failed'
   /** Why the call failed, in terms that are safe to show. */
   readonly kind: FailureKind

@@ -30,6 +30,8 @@ export interface ListedTurn {
   readonly sender?: string | undefined
   /** True once it should be terminated. Its message is still saved. */
   readonly isStopped?: true | undefined
+  /** True if a message has stopped it, and not the user's Stop. Its approved calls then get their results first. */
+  readonly finishesCalls?: true | undefined
   /** The id of its answer, once that is complete. */
   readonly answer?: string | undefined
   /** Its answer waits for the page, as for an approval. Until this wall time, queued turns wait too. */
@@ -101,11 +103,14 @@ export function recentMessages(list: TurnList): string[] {
   return list.flatMap(({ earlier = [], message = [] }) => earlier.concat(message))
 }
 
-/** The user's Stop. It reaches the running turn and the user's waiting messages, but not those of the server. */
-export function stopped(list: TurnList): TurnList {
+/**
+ * The user's Stop, or that `by` the turn of a new message. It reaches the running turn and the user's waiting messages,
+ * but not those of the server.
+ */
+export function stopped(list: TurnList, by?: ListedTurn): TurnList {
   const staysWaiting = (turn: ListedTurn): boolean => turn.state === 'waiting' && turn.sender !== undefined
   const others = withoutHold(list).filter((turn) => !staysWaiting(turn))
-  return [...others.map(stop), ...list.filter(staysWaiting)]
+  return [...others.map((turn) => stop(turn, list, by)), ...list.filter(staysWaiting)]
 }
 
 /** Adds a turn, which is `waiting`. It is `running` instead if nothing comes before it. */
@@ -156,26 +161,27 @@ export function withoutHold(list: TurnList): TurnList {
   return list.map((turn) => ({ ...turn, holdsUntilMs: undefined }))
 }
 
-function stop(turn: ListedTurn): ListedTurn {
-  return isActive(turn) ? { ...turn, isStopped: true } : turn
+function stop(turn: ListedTurn, list: TurnList, by: ListedTurn | undefined): ListedTurn {
+  if (!isActive(turn)) return turn
+  // An edit voids the running turn with its approvals, unless it only replaces a message that waits behind that.
+  const waits = ({ state, message }: ListedTurn): boolean => state === 'waiting' && message === by?.message
+  const spares = by !== undefined && (by.replaces !== true || list.some(waits))
+  const mayFinish = turn.state === 'running' && (turn.isStopped !== true || turn.finishesCalls === true)
+  return { ...turn, isStopped: true, finishesCalls: (spares && mayFinish) || undefined }
 }
 
-function roomFor(
-  list: TurnList,
-  { continues, sender }: ListedTurn,
-  whenBusy: WhenBusy,
-  nowMs: number,
-): TurnList {
+function roomFor(list: TurnList, added: ListedTurn, whenBusy: WhenBusy, nowMs: number): TurnList {
+  const { continues, sender } = added
   // The messages that wait behind an approval keep waiting behind its answer. So do the user's behind the server's.
   if (continues || (whenBusy === 'stop' && sender !== undefined)) {
     // The server also stops a turn that is about to begin. Its page is waiting, and could answer no approval meanwhile.
     const isHeld = nextOf(list, nowMs)?.do === 'hold'
     const next = continues || isHeld ? undefined : list.find((turn) => isActive(turn) && !turn.isStopped)
     return withoutHold(list).map((turn) =>
-      turn.state === 'running' || turn.id === next?.id ? stop(turn) : turn,
+      turn.state === 'running' || turn.id === next?.id ? stop(turn, list, added) : turn,
     )
   }
-  if (whenBusy === 'stop') return stopped(list)
+  if (whenBusy === 'stop') return stopped(list, added)
   // A user who writes instead of answering an approval has moved on.
   return sender === undefined ? withoutHold(list) : list
 }

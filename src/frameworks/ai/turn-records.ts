@@ -16,6 +16,7 @@ import { activeTrace } from '../agents/active-trace.ts'
 import type { ChatEnding, ChatRequest } from './chat-options.ts'
 import type { ChatState } from './chat-state.ts'
 import { messageIdOf } from './durable-stream.ts'
+import { withKnownCalls } from './known-calls.ts'
 import { isOpen } from './turn-list.ts'
 import { messageOf, OpenApprovals } from './ui-message.ts'
 
@@ -32,6 +33,8 @@ export interface StoredMessages {
 export interface TurnInput extends Omit<TurnRequest, 'messages'>, StoredMessages {
   /** True if `messages` has only the new message. The turn then loads the conversation when it begins. */
   readonly loads?: true | undefined
+  /** The turn that was still finishing its approved calls when this one was added. `messages` lacks their results. */
+  readonly after?: string | undefined
   /** The request's W3C `traceparent`. */
   readonly trace?: string | undefined
 }
@@ -98,18 +101,38 @@ export class TurnRecords {
   }
 
   /** `isRetry`: the start of this turn has been refused before. */
-  async newTurn(id: string, request: TurnRequest, loads: boolean, isRetry: boolean): Promise<NewTurn> {
+  async newTurn(
+    id: string,
+    request: TurnRequest,
+    { loads, after }: { readonly loads: boolean } & Pick<TurnInput, 'after'>,
+    isRetry: boolean,
+  ): Promise<NewTurn> {
     const trace = activeTrace()
     const hasRoom = JSON.stringify([request.body, request.context]).length < maxFieldsChars
     const text = JSON.stringify(request.messages)
     const fits = hasRoom && text.length <= maxInlineChars
     const { stored, commit } = await this.#prepare(id, 'request', { request, text }, fits, isRetry)
-    return { input: { ...request, ...stored, trace, loads: loads || undefined }, commit }
+    return { input: { ...request, ...stored, trace, loads: loads || undefined, after }, commit }
   }
 
   async requestOf(id: string, input: TurnInput): Promise<TurnRequest> {
     const { user, chatId, body, context } = input
-    return { user, chatId, body, context, messages: await this.restore(id, 'request', input) }
+    const sent = await this.restore(id, 'request', input)
+    const messages = input.after === undefined ? sent : await this.withCallsOf(input.after, sent)
+    return { user, chatId, body, context, messages }
+  }
+
+  /** Gives these messages the tool calls as this turn has left them, where that is newer. */
+  async withCallsOf(id: string, messages: UIMessage[]): Promise<UIMessage[]> {
+    const record = await this.read(id)
+    return record ? withKnownCalls(messages, [...record.request.messages, record.answer]) : messages
+  }
+
+  /** Whether the turn's stream lacks the result of an approved call, and may still get it. */
+  async runsApprovedCall(id: string): Promise<boolean> {
+    const [request, shown] = await Promise.all([this.request(id), this.output(id).read()])
+    const chunks = shown?.chunks ?? []
+    return chunks.at(-1)?.type !== 'error' && new OpenApprovals(request?.messages ?? [], chunks).isRunning
   }
 
   /** The request of a stored turn. */
@@ -137,6 +160,7 @@ export class TurnRecords {
     const isComplete = history.state === 'completed' || history.endMs === undefined
     // The SDK refuses a conversation with an approved tool call that has no result, so those get one.
     const closing = isStopped ? new OpenApprovals(messages, chunks).closing() : []
+    const isShared = (loaded ?? input).use !== undefined && input.after === undefined
     return {
       request: { ...sent, messages },
       answer: await messageOf([...chunks, ...closing], messages, messageIdOf(id, messages)),
@@ -147,7 +171,7 @@ export class TurnRecords {
       cutSaveMs: history.steps.some((step) => isSave(step) && step.outcome === undefined)
         ? history.endMs
         : undefined,
-      sharedAt: (loaded ?? input).use === undefined ? undefined : loaded ? 'conversation' : 'request',
+      sharedAt: isShared ? (loaded ? 'conversation' : 'request') : undefined,
     }
   }
 

@@ -9,9 +9,9 @@ import {
 import { joined } from './shown-chunks.ts'
 
 type Part = UIMessage['parts'][number]
-type ToolPart = Extract<Part, { toolCallId: string }>
+export type ToolPart = Extract<Part, { toolCallId: string }>
 
-const stoppedText = 'The call was stopped. It may have taken effect.'
+export const stoppedText = 'The call was stopped. It may have taken effect.'
 
 /** The assistant's message that a turn continues, as after an approval or a tool that runs in the browser. */
 export function continuedBy(messages: readonly UIMessage[] = []): UIMessage | undefined {
@@ -61,11 +61,17 @@ export class OpenApprovals {
       this.#calls.set(chunk.approvalId, { toolCallId: chunk.toolCallId })
     if (chunk.type === 'tool-approval-response')
       Object.assign(this.#calls.get(chunk.approvalId) ?? {}, { approved: chunk.approved })
-    if (chunk.type.startsWith('tool-output-') && 'toolCallId' in chunk)
+    const isPreliminary = 'preliminary' in chunk && chunk.preliminary === true
+    if (chunk.type.startsWith('tool-output-') && 'toolCallId' in chunk && !isPreliminary)
       for (const [id, { toolCallId }] of this.#calls)
         if (toolCallId === chunk.toolCallId) this.#calls.delete(id)
     if (chunk.type === 'tool-output-available' && chunk.preliminary === true && isMessage(chunk.output))
       this.#calls.set(chunk.toolCallId, { toolCallId: chunk.toolCallId, approved: true })
+  }
+
+  /** Whether an approved call still lacks its result. */
+  get isRunning(): boolean {
+    return this.#calls.size > 0 && this.#calls.values().some(({ approved }) => approved === true)
   }
 
   /** The chunks that give these calls a result when their turn is stopped. */
@@ -85,6 +91,10 @@ function isMessage(output: unknown): boolean {
 
 /** Gives a result to such calls before the last message. No turn can run them any more, as after a refused approval. */
 export function withClosedApprovals(messages: readonly UIMessage[]): UIMessage[] {
+  return messages.map((message, at) => (at < messages.length - 1 ? withClosedCalls(message) : message))
+}
+
+export function withClosedCalls(message: UIMessage): UIMessage {
   const isOpen = (part: Part): part is ToolPart => isToolUIPart(part) && part.state === 'approval-responded'
   const closed = (part: Part): Part => {
     if (!isOpen(part)) return part
@@ -93,11 +103,7 @@ export function withClosedApprovals(messages: readonly UIMessage[]): UIMessage[]
       : { state: 'output-denied' }
     return { ...part, ...result } as Part
   }
-  return messages.map((message, at) =>
-    at < messages.length - 1 && message.parts.some(isOpen)
-      ? { ...message, parts: message.parts.map(closed) }
-      : message,
-  )
+  return message.parts.some(isOpen) ? { ...message, parts: message.parts.map(closed) } : message
 }
 
 /** Converts a message to chunks. A page that resumes starts empty, so it needs the parts that the turn continues. */

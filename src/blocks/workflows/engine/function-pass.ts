@@ -2,15 +2,17 @@
 // output, and to avoid repeating callbacks in a replay. The pass also knows whether a call comes from the function or
 // from the code of a step (docs/design/workflow-engine.md#ordinary-javascript-works).
 import { Ambient } from '../../../core/base/ambient.ts'
+import { doubledMs } from '../../../core/base/backoff.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { pollUntil, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
-import { limitError } from '../model/bugs.ts'
+import { bugBackoff, limitError } from '../model/bugs.ts'
 import { patientRetries } from '../../../core/retries/retry-policy.ts'
 import { jsonText } from '../model/json-text.ts'
 import { hasEnded, type StepRecord, wasRerun } from '../model/run-record.ts'
+import type { Bug } from '../model/run-status.ts'
 import type { KeyWrites } from '../storage/store-changes.ts'
 import type { Components } from './components.ts'
 import { nestedCall } from './replay.ts'
@@ -25,6 +27,8 @@ export interface Trouble {
   readonly state: 'retrying' | 'parked' | 'failed'
   readonly error: unknown
   readonly retryAtMs?: number | undefined
+  /** Set if the run is parked by its function, which is then replayed again and again, at the latest by `retryAtMs`. */
+  readonly bug?: Bug | undefined
 }
 
 /** Observes a pass whose function streams its output. */
@@ -319,10 +323,14 @@ export class FunctionPass {
   #trouble(): Trouble | undefined {
     const { record } = this.#deps.journal
     const errorOr = (text = ''): unknown => (this.#failure ?? { error: new Error(text) }).error
-    const { state, reason, error } = record.status
+    const { state, reason, error, bug } = record.status
     if (state !== 'running')
       return reason === 'failed' ? { state: 'failed', error: errorOr(error) } : undefined
     const parked = parkedReason(record)
+    if (bug !== undefined && record.status.parked === undefined) {
+      const retryAtMs = this.world.clock.wallMs() + doubledMs(bugBackoff, bug.passes - 1)
+      return { state: 'parked', error: errorOr(parked), retryAtMs, bug }
+    }
     if (parked !== undefined) return { state: 'parked', error: errorOr(parked) }
     const step = record.steps.findLast(({ state, failures }) => state === 'open' && failures > 0)
     return step && this.#failure && { state: 'retrying', ...this.#failure, retryAtMs: step.dueMs }

@@ -5,6 +5,7 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { defaultParkAfter } from '../model/after-failure.ts'
+import { bugBackoff } from '../model/bugs.ts'
 import { deadlineOf } from '../model/run-record.ts'
 import { withUnreadSignal } from '../model/unresolved.ts'
 import type { RunHead } from '../storage/run-store.ts'
@@ -24,8 +25,6 @@ const maxTaskCrashes = 5 * maxCrashes
 /** As the time of the next task: at once, or only when an event such as a signal wakes the run. */
 const atOnce = 0
 const onEvent = Infinity
-/** Between the replays of a run that a bug has suspended. */
-const bugBackoff = { minMs: 1_000, maxMs: 60_000 }
 
 export class WorkflowRun {
   readonly journal: Journal

@@ -12,6 +12,9 @@ export interface ThrowSite {
   readonly followsVerdict: boolean
 }
 
+/** Between the replays of a run that a bug has suspended. */
+export const bugBackoff = { minMs: 1_000, maxMs: 60_000 }
+
 /** Programming errors are matched by name, so that those of another realm count, and users' named subclasses do not. */
 const mistakeNames = /^(Type|Reference|Range|Syntax|URI|Assertion|\$?Zod|Vali)Error$/
 
