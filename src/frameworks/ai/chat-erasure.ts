@@ -66,12 +66,19 @@ async function eraseSave(parts: ChatParts, id: string): Promise<void> {
   await parts.endRuns.erase(id)
 }
 
-async function terminateAfterSave({ althing }: ChatParts, runs: Workflow<never>, id: string): Promise<void> {
+async function terminateAfterSave(
+  { althing, endRuns }: ChatParts,
+  runs: Workflow<never>,
+  id: string,
+): Promise<void> {
   const isSave = ({ name, state }: WorkflowStatus['steps'][number]): boolean =>
     state === 'running' && (name === steps.message || name === steps.end)
   const hasNoSave = async (): Promise<boolean> => {
     const status = await runs.status(id).catch(ifError('not-found'))
-    return status === undefined || status.endMs !== undefined || !status.steps.some(isSave)
+    if (status === undefined || status.endMs !== undefined) return true
+    // A run's first step begins before it is stored.
+    const mayHaveBegun = runs === endRuns && status.steps.length === 0 && status.dueMs === undefined
+    return !mayHaveBegun && !status.steps.some(isSave)
   }
   await pollUntil(althing.world, hasNoSave, saveWait)
   await runs.terminate(id, { reason }).catch(ifError('not-found'))
