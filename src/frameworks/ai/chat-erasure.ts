@@ -71,8 +71,9 @@ async function terminateAfterSave(
   runs: Workflow<never>,
   id: string,
 ): Promise<void> {
-  const isSave = ({ name, state }: WorkflowStatus['steps'][number]): boolean =>
-    state === 'running' && (name === steps.message || name === steps.end)
+  const isSave = ({ name, state, dueMs = 0 }: WorkflowStatus['steps'][number]): boolean =>
+    (state === 'running' || (state === 'retrying' && dueMs <= althing.world.clock.wallMs())) &&
+    (name === steps.message || name === steps.end)
   const hasNoSave = async (): Promise<boolean> => {
     const status = await runs.status(id).catch(ifError('not-found'))
     if (status === undefined || status.endMs !== undefined) return true

@@ -177,7 +177,7 @@ export class ChatOrder {
 
   async #advanceSaves(reading: ChatReading, retries: boolean): Promise<boolean> {
     const { world, state, endRuns } = this.#parts
-    const { key, list } = reading
+    const { list } = reading
     for (const turn of list.filter((each) => each.state === 'saving' || each.state === 'unsaved')) {
       const id = endingIdOf(turn)
       const isFirst = turn === list.find(isOpen)
@@ -192,9 +192,8 @@ export class ChatOrder {
         await state.replace(reading, withChange(list, turn.id, { state: 'saved' }))
         return true
       } else if (status === undefined) {
-        await this.#startSave(key, turn, isFirst)
         // The save before it may have finished meanwhile.
-        if (!isFirst) return true
+        if (!(await this.#startSave(reading, turn, isFirst)) || !isFirst) return true
       } else if (isFirst && status.dueMs !== undefined) await this.#releaseSave(id)
       else if (isFirst && retries && isInBackoff(status, world.clock.wallMs()))
         await endRuns.retry(id).catch(ifError('not-found'))
@@ -202,9 +201,16 @@ export class ChatOrder {
     return false
   }
 
-  /** A save behind others is delayed until it is the first. One that polled could miss its wake-up in mid-attempt. */
-  async #startSave(chat: string, turn: ListedTurn, isFirst: boolean): Promise<void> {
-    const { state, records, endRuns } = this.#parts
+  /**
+   * A save behind others is delayed until it is the first. One that polled could miss its wake-up in mid-attempt.
+   * Returns false if the list has changed: after an erasure, nobody would delete the save's copy of the messages.
+   */
+  async #startSave(
+    { key: chat, compare }: ChatReading,
+    turn: ListedTurn,
+    isFirst: boolean,
+  ): Promise<boolean> {
+    const { records, endRuns } = this.#parts
     const record = await records.read(turn.id)
     const text = record && records.copyOf(record)
     const copy = text !== undefined && text.length <= maxCopyChars ? text : undefined
@@ -213,10 +219,11 @@ export class ChatOrder {
       key: record?.request.user,
       delay: isFirst ? undefined : orderCheckMs,
     }
-    await endRuns?.start({ chat, turn: turn.id, copy }, options)
-    // The turn may have been resumed or erased meanwhile, and then nobody else knows of this save.
-    if (!isFirst && !(await state.read(chat)).list.some((each) => endingIdOf(each) === options.id))
-      await this.#releaseSave(options.id)
+    const writes = { request: { compare, then: [] } }
+    return (
+      endRuns === undefined ||
+      (await Workflow.startWith(endRuns, { chat, turn: turn.id, copy }, options, writes))
+    )
   }
 
   /** Ends the delay of a save. One that is no longer wanted then ends without a call. */

@@ -255,6 +255,27 @@ test.each(['chat.erase', 'turns.erase'])('after %s, no onEnd writes the conversa
   expect([rows, (await turns()).map(({ key, state }) => `${key} ${state}`)]).toEqual([[], ['eve running']])
 })
 
+test.each([0, 1, 2, 3, 4, 5, 6, 8, 12])(
+  'an erasure %i ticks after the end of a turn outlasts its save',
+  async (ticks) => {
+    const { model } = slowModel()
+    let saves = 0
+    const { althing, chat, send, turns } = await chatOf({
+      answer: answerWith(model),
+      onEnd: async () => void (await sleep(30), saves++),
+    })
+    await send('POST', question('Hi'))
+    const id = (await turns())[0]?.id ?? ''
+    await expect.poll(() => model.doStreamCalls.length, { interval: 2 }).toBe(1)
+    await chat.turns.terminate(id)
+    for (let tick = 0; tick < ticks; tick++) await new Promise(setImmediate)
+    await chat.turns.erase(id)
+    saves = 0
+    await sleep(80)
+    expect([saves, await Array.fromAsync(althing.workflows.search({}))]).toEqual([0, []])
+  },
+)
+
 test('Stop during the words warns of no step that has finished', async () => {
   const { model } = slowModel()
   const { page, send, warnings } = await chatOf({
