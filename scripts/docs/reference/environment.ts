@@ -69,7 +69,6 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const warningCodes = [
   'ALTHING_AMBIGUOUS_CACHE_KEY',
   'ALTHING_LOST_ENTRIES',
-  'ALTHING_CHANGED_STATE',
   'ALTHING_LOGGER',
   'ALTHING_NO_EFFECT',
   'ALTHING_SERVERLESS',
