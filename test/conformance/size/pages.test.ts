@@ -69,7 +69,8 @@ describe.skipIf(redisUnavailable() !== undefined)('on Redis', () => {
     }
     expect(await entriesAfter(1, true)).toBe(1)
     expect(await entriesAfter(1_498, true)).toBe(1_499)
-    await server.command('eval', "for i = 1, 110000 do redis.call('set', i, 1) end", '0')
+    for (let from = 0; from < 110_000; from += 5_000)
+      await server.command('eval', `for i = 1, 5000 do redis.call('set', ${from} + i, 1) end`, '0')
     expect(await entriesAfter(1, true)).toBe(1_500)
     expect(await entriesAfter(1, true)).toBe(1_500)
     const scrape = { store: althing.raw, world: althing.world, timeoutMs: 60_000 }
