@@ -50,7 +50,7 @@ metrics:
 # The largest size of the store.
 quotaMiB: 512
 # Request and limit of a node. 0: twice the quota plus 256. Add to it for groups, topics and files.
-# On x64, a large store keeps its keys on disk, and 1024 is enough for ten million.
+# On x64, a large store keeps its keys on disk.
 memoryMiB: 0
 # A request only: a throttled leader misses its heartbeats.
 cpu: 250m

@@ -75,7 +75,7 @@ export interface ScheduleOptions {
   readonly timeout?: Duration
   /**
    * The TTL of a run's lease. If its instance dies, the run counts as interrupted within this time. Default
-   * `'30s'`.
+   * `'30s'`, which is lengthened to outlast the client's `maxOutage`, usually to 40 s.
    */
   readonly ttl?: Duration
   /** The number of history records to keep, from 1 to 1,000. Default 50. */
