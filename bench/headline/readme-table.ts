@@ -17,7 +17,7 @@ const english = {
   comma: ', ',
   aside: (text: string) => ` (${text})`,
   medians: (rounds: number) =>
-    `Each figure is Althing's highest rate divided by the rival's, so below 1 is a loss. Althing has the defaults of 0.7. The rates are medians of at least ${rounds} rounds. `,
+    `Each figure is Althing's highest rate divided by the rival's, so below 1 is a loss. The rates are medians of at least ${rounds} rounds. `,
   oneRun: (link: string) => `${link}, one run`,
   measuredOn: (machine: string) =>
     `\`npm run headline\` ran all clients and servers on one machine: ${machine}. `,
@@ -36,7 +36,7 @@ const chinese: typeof english = {
   comma: '，',
   aside: (text) => `（${text}）`,
   medians: (rounds) =>
-    `表中是 Althing 与对比对象的最高速率之比，小于 1 表示落后。Althing 使用 0.7 的默认设置。速率取至少 ${rounds} 轮的中位数。`,
+    `表中是 Althing 与对比对象的最高速率之比，小于 1 表示落后。速率取至少 ${rounds} 轮的中位数。`,
   oneRun: (link) => `${link}，单次运行`,
   measuredOn: (machine) => `由 \`npm run headline\` 测得，客户端和服务器都在同一台机器上：${machine}。`,
   missed: (links) => `以下各项有未达到的目标：${links}。`,
