@@ -257,3 +257,26 @@ describe('the comparison', () => {
     for (const value of [long, wide, [wide]]) expect(factText(value).length).toBeLessThan(2_500)
   })
 })
+
+test("the stack of a step's failure is the same in a replay, so a run may publish it", () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const stacks: unknown[] = []
+    const order = async (workflow: WorkflowContext) => {
+      await workflow
+        .step('charge', () => Promise.reject(reject('declined')))
+        .catch((error: Error) => {
+          stacks.push([error.stack, (error.cause as Error).stack])
+          workflow.setState({ problem: error.stack })
+        })
+      await workflow.waitFor('new card')
+    }
+    await deploy(order).start(null, { id })
+    await settle()
+    deploy(order)
+    await runs.signal(id, 'new card')
+    await settle()
+    expect((await runs.status(id)).runState).toBe('completed')
+    expect(stacks[0]).toEqual(Array(2).fill(expect.stringMatching(/^.*declined\n +at step charge$/)))
+    expect(stacks.at(-1)).toEqual(stacks[0])
+  }))

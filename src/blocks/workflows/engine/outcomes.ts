@@ -146,6 +146,9 @@ export class Outcomes {
       cause,
       details: { step: stepName },
     })
+    // The engine's frames differ in a replay, and the function may publish this text, which must then stay the same.
+    for (let each: unknown = error; each instanceof Error; each = each.cause)
+      each.stack = `${each.name}: ${each.message}\n    at step ${stepName}`
     markFailure(error)
     if (step.isUncertain === true && wasDeclined(step))
       this.refusals.push({ step, promise: outcome.promise, error })
