@@ -331,7 +331,7 @@ test('a restart delivers the taken messages again, in order, except refused ones
     expect(await runs.result(id)).toEqual([99, ...numbers])
   }))
 
-test('a key holds through continueAsNew, but not for the next run of the id', () =>
+test("a signal's key holds for the next run of the id, and an update's only through continueAsNew", () =>
   simulate(async (app) => {
     const { runs, deploy } = deployBed(app)
     const plans = deploy(async (workflow, plan: string) => {
@@ -352,9 +352,10 @@ test('a key holds through continueAsNew, but not for the next run of the id', ()
     await runs.result(id)
     await plans.start('pro', { id, replaceEnded: true })
     expect([await send('a'), await send('a')]).toEqual([
-      ['pro', 'accepted'],
+      ['pro', 'duplicate'],
       ['pro', 'duplicate'],
     ])
+    expect(await runs.sendSignal(id, 'paid', 0, { key: 'c' })).toBe('accepted')
   }))
 
 test('setTags replaces its own tags, and a replay shows no older ones', () =>

@@ -83,7 +83,7 @@ export async function sendSignal(
       const nextId =
         signal.sentId === undefined &&
         start === undefined &&
-        (await idInLaterRun(parts, sentId ?? '', head?.record, options))
+        (await nextIdOfKey(parts, { sentId: sentId ?? '' }, head?.record, options))
       if (!nextId) return 'duplicate'
       sentId = nextId
       continue
@@ -189,20 +189,22 @@ export function sentIdOf(path: string, name: string, key: string): string {
 }
 
 /**
- * A key belongs to one run of an id, together with its restarts and continuations. If this receipt is an earlier run's,
- * the result is the id that the key has in this one. `signalWithStart` does not ask, since a repeat must start no run.
+ * Returns the id that a key has now, if its receipt no longer holds. A resume releases the key of a wait that it
+ * repeats. An update's key also ends with its run, whose reply would be wrong for a later run of the id.
+ * `signalWithStart` does not ask, since a repeat must start no run.
  */
-export async function idInLaterRun(
+export async function nextIdOfKey(
   { search }: RunParts,
-  sentId: string,
+  { sentId, isUpdate }: { readonly sentId: string; readonly isUpdate?: true },
   record: RunRecord | undefined,
   options?: CallOptions,
 ): Promise<string | undefined> {
   if (record === undefined) return undefined
-  const [receipt] = (await search.receipts(sentId, 1, options)) as { readonly startMs?: number }[]
   const { startMs } = record.timing
+  const [receipt] = (await search.receipts(sentId, 1, options)) as { readonly startMs?: number }[]
   // A receipt without a time is an older release's.
-  return (receipt?.startMs ?? startMs) === startMs ? undefined : digestOf([sentId, startMs])
+  const ownerMs = receipt?.startMs ?? startMs
+  return ownerMs !== startMs && (isUpdate || ownerMs === 0) ? digestOf([sentId, startMs]) : undefined
 }
 
 async function assertRoom(

@@ -7,7 +7,7 @@ import { maxPriority } from '../../../core/messages/message.ts'
 import { amendEnded } from '../commits/late-effects.ts'
 import { withUnreadSignal } from '../model/unresolved.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { idInLaterRun, sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
+import { nextIdOfKey, sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 import { receiptOf } from './staged-start.ts'
 import type { StagedJob, StagedSignal } from '../storage/run-jobs.ts'
 import { awaitsRepair, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
@@ -29,7 +29,7 @@ export async function stageSignal(
   // If no job holds a staged start, a worker may just have stored the record.
   run ??= start ?? (await reads.record(path))
   for (let id: string | undefined = sentIdOf(path, signal.name, signal.key); await reads.hasReceipt(id);) {
-    id = await idInLaterRun(parts, id, run)
+    id = await nextIdOfKey(parts, { sentId: id }, run)
     if (id === undefined) return 'duplicate'
   }
   run ??= await readLatest?.()

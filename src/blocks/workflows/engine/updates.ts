@@ -13,7 +13,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { redirect, withdrawalOf } from '../commits/update-claims.ts'
 import { placeOf, unknownRun } from '../model/run-record.ts'
 import { updateIdIn, valueIn } from '../model/values.ts'
-import { idInLaterRun, sendSignal, sentIdOf, type Signal } from './signals.ts'
+import { nextIdOfKey, sendSignal, sentIdOf, type Signal } from './signals.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import type { UpdateReply } from '../storage/run-store.ts'
 
@@ -107,7 +107,9 @@ async function enqueue(
   if (outcome === 'duplicate') {
     const [head, reply] = await Promise.all([runs.head(path, options), runs.reply(id)])
     const isRefused = reply?.isRefusal === true && head?.record.status.state === 'running'
-    const nextId = isRefused ? digestOf([id]) : await idInLaterRun(parts, id, head?.record, options)
+    const nextId = isRefused
+      ? digestOf([id])
+      : await nextIdOfKey(parts, { sentId: id, isUpdate: true }, head?.record, options)
     return nextId === undefined ? id : await enqueue(parts, path, update, nextId, options)
   }
   if (outcome !== 'ended') return id

@@ -48,7 +48,7 @@ export async function stageMessages(
   })
 }
 
-/** A wait that a resume repeats needs its signal again. So its receipt becomes that of an earlier run. Idempotent. */
+/** A wait that a resume repeats needs its signal again. The start time 0 marks its receipt as released. Idempotent. */
 export async function releaseKeys(
   { runs, world }: RunParts,
   run: RunHead,
