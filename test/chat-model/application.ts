@@ -13,6 +13,8 @@ export interface Surroundings {
   readonly durable: <Settings extends { readonly model: unknown }>(settings: Settings) => Settings
   /** Notes a callback, or the run of a tool. */
   readonly note: (what: string) => void
+  /** The most steps that `stopWhen` has seen for the current request, in any replay. */
+  readonly progress: { steps: number }
   readonly onEnd?: (ending: { readonly messages: ai.UIMessage[] }) => void
 }
 
@@ -60,20 +62,27 @@ export async function answer(
 }
 
 async function resultOf(around: Surroundings, uiMessages: ai.UIMessage[], writer: Writer) {
-  const { program, durable, note, telemetry } = around
+  const { program, durable, note, telemetry, progress } = around
+  const isPast = (steps: number): boolean => program.readsProgress && steps < progress.steps
+  const isSpent = ({ steps }: { steps: unknown[] }): boolean => {
+    progress.steps = Math.max(progress.steps, steps.length)
+    return isPast(steps.length) || steps.length === program.maxSteps
+  }
   const tools = toolsOf(around, writer)
   const settings = {
     model: modelOf(around, 'main'),
     tools,
     toolApproval: approvalsOf(program),
-    stopWhen: ai.isStepCount(program.maxSteps),
+    stopWhen: program.readsProgress ? isSpent : ai.isStepCount(program.maxSteps),
     maxOutputTokens: 500,
     telemetry: { integrations: telemetry },
     ...(program.signsApprovals && { experimental_toolApprovalSecret: 'a secret of thirty-two characters' }),
     ...(program.repairs && { repairToolCall: repair }),
     ...(program.preparesSteps && {
-      prepareStep: ({ stepNumber }: { stepNumber: number }) =>
-        stepNumber === 1 ? { model: modelOf(around, 'second') } : {},
+      prepareStep: ({ stepNumber }: { stepNumber: number }) => ({
+        ...(stepNumber === 1 && { model: modelOf(around, 'second') }),
+        ...(isPast(stepNumber + 1) && { activeTools: [] }),
+      }),
     }),
     onStepStart: ({ stepNumber }: { stepNumber: number }) => note(`onStepStart ${stepNumber}`),
     onStepEnd: ({ usage, text }: { usage: ai.LanguageModelUsage; text: string }) =>

@@ -59,6 +59,8 @@ const programs = fc.record({
   hasRequestSpan: fc.boolean(),
   maxSteps: fc.constantFrom(1, 2, 5, 5),
   questions: fc.array(question, { minLength: 1, maxLength: 2 }),
+  /** Its `stopWhen` and `prepareStep` read data that the turn changes, so a replay gets other answers. */
+  readsProgress: fc.boolean(),
 })
 
 export type Program = typeof programs extends fc.Arbitrary<infer Value> ? Value : never

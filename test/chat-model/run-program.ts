@@ -63,6 +63,7 @@ export async function runProgram(
   const app: App = {
     program,
     url,
+    progress: { steps: 0 },
     telemetry: new OpenTelemetry({ tracer }),
     note: (what) => (seen.notes.push(what), observe()),
     onEnd: ({ messages }) => ((saved = copyOf(messages)), app.note('saved')),
@@ -81,6 +82,7 @@ export async function runProgram(
     await converse(page, program, async () => {
       while (page.error?.message.includes('resume the stream') === true) await page.resumeStream()
       await server.settle()
+      app.progress.steps = 0
       seen.pages.push({ messages: copyOf(page.messages), error: page.error?.message, saved })
       for (const span of exporter.getFinishedSpans().slice(seen.spans.length))
         seen.spans.push({

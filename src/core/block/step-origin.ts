@@ -61,6 +61,16 @@ export interface WithStepEffect {
   readonly [stepEffect]?: StepEffect | undefined
 }
 
+/**
+ * A step option for work whose identity is older than its run, such as an approved tool call: 32 hexadecimal digits,
+ * which take the place of the run's nonce in the step's idempotency key. A recorded step keeps the key that it has.
+ */
+export const givenNonce: unique symbol = Symbol.for('althing.givenNonce')
+
+export interface WithGivenNonce {
+  readonly [givenNonce]?: string | undefined
+}
+
 /** A step option which says that the function is Althing's own, and never calls the workflow. */
 export const leafStep: unique symbol = Symbol.for('althing.leafStep')
 

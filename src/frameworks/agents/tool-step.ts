@@ -7,7 +7,7 @@ import type {
 } from '../../blocks/workflows/engine/workflow-context.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { digestOf } from '../../core/block/digest.ts'
-import { withEffect } from '../../core/block/step-origin.ts'
+import { givenNonce, withEffect } from '../../core/block/step-origin.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { responseError, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
@@ -22,6 +22,8 @@ export interface ToolStep extends Omit<ToolCall, 'input'> {
   /** The framework's own signal. Once it has fired, the tool gets no further attempt. */
   readonly signal?: AbortSignal | undefined
   readonly options?: WorkflowStepOptions | undefined
+  /** Gives the call the same idempotency key in any run. */
+  readonly nonce?: string | undefined
 }
 
 /** Applies if a tool sets `backoff` or `retryFor` without `attempts`. The model learns of a failure within 30 s. */
@@ -60,7 +62,7 @@ export function toolStep(
   const limits = asksForRetries
     ? { ...toolRetries, ...call.options }
     : { ...call.options, attempts: attempts ?? 1 }
-  return workflow.step(nameOf(call), run, withEffect('external', limits))
+  return workflow.step(nameOf(call), run, withEffect('external', { ...limits, [givenNonce]: call.nonce }))
 }
 
 /** The current call of the workflow's function. Throws `invalid-argument` for anything but a real context. */

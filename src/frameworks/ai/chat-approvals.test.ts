@@ -2,6 +2,8 @@
 import { isToolUIPart, jsonSchema, tool, type ToolSet, type UIMessage } from 'ai'
 import { describe, expect, test } from 'vitest'
 import { Althing } from '../../blocks/althing.ts'
+import { chatsPrefix } from '../../blocks/bus/bus-keys.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { ChatPage } from './chat-page.test-support.ts'
 import { answerWith, lastOf, table } from './chat-scene.test-support.ts'
@@ -23,6 +25,7 @@ function shopOf(way: (typeof ways)[number]) {
     paid: [] as string[],
     paySeconds: 20,
     isSavingDown: false,
+    keepFor: undefined as '30s' | undefined,
     /** `down`: connecting throws. `missing`: the application catches that, and goes on without the tools. */
     mcp: 'up' as 'up' | 'down' | 'missing',
     /** Runs after the words of each reply that follows a tool. An error then leads to a replay. */
@@ -74,6 +77,7 @@ function shopOf(way: (typeof ways)[number]) {
     const chat = openChat(althing, 'chat', {
       ...(way === 'loadMessages' && saving),
       worker,
+      keepFor: shop.keepFor,
       async answer(turn) {
         if (shop.mcp === 'down') throw errorWith(503)
         return await answerWith(model, { tools: shop.mcp === 'up' ? tools : {}, toolApproval })(turn)
@@ -94,7 +98,11 @@ function shopOf(way: (typeof ways)[number]) {
     const notices: unknown[] = []
     const openTab = () =>
       new ChatPage(route, { messages: rows.messages, onData: ({ data }) => void notices.push(data) })
-    return { chat, wait, openTab, notices, page: openTab() }
+    const turns = async () => (await althing.workflows.search({ name: 'chat' })).runs
+    const untilExpired = async (): Promise<void> => {
+      while ((await turns()).length > 0) await wait(20)
+    }
+    return { chat, wait, turns, untilExpired, openTab, notices, page: openTab() }
   }
   return shop
 }
@@ -249,6 +257,52 @@ describe.each(ways)('with the conversation from %s', (way) => {
       expect([page.error?.message, shop.paid]).toEqual([expect.stringContaining('moved on'), []])
     }))
 
+  async function expired(app: App) {
+    const shop = shopOf(way)
+    shop.keepFor = '30s'
+    const scene = shop.open(app)
+    await scene.page.sendMessage({ text: 'pay' })
+    const stale = scene.openTab()
+    await approve(scene.page)
+    await scene.untilExpired()
+    return { shop, stale, ...scene }
+  }
+
+  test('a second approval is refused after its turn has expired', () =>
+    simulate(async (app) => {
+      const { shop, stale, wait } = await expired(app)
+      await approve(stale)
+      await wait(5)
+      expect(stale.error?.message).toContain('already answered')
+      expect([shop.paid.length, shop.results()]).toEqual([1, ['receipt']])
+    }))
+
+  test('an approval keeps its key after the chat has forgotten it, and a new call with that id gets another', () =>
+    simulate(async (app) => {
+      const { shop, stale, page, wait } = await expired(app)
+      // As the lease of the list does after a day.
+      await app.store.txn({ then: [{ op: 'delete', ...prefixRange(chatsPrefix) }] })
+      await approve(stale)
+      await wait(5)
+      expect([new Set(shop.paid).size, shop.results()]).toEqual([1, ['receipt']])
+      if (way === 'loadMessages') expect([stale.error !== undefined, shop.paid.length]).toEqual([true, 1])
+      else expect([stale.error, shop.rows.messages.at(-1)]).toEqual([undefined, stale.lastMessage])
+      await page.sendMessage({ text: 'pay' })
+      await approve(page)
+      expect(new Set(shop.paid).size).toBe(2)
+    }))
+
+  test('a first approval after keepFor is paid and saved', () =>
+    simulate(async (app) => {
+      const shop = shopOf(way)
+      shop.keepFor = '30s'
+      const { page, untilExpired } = shop.open(app)
+      await page.sendMessage({ text: 'pay' })
+      await untilExpired()
+      await approve(page)
+      expect([page.error, shop.paid.length, shop.results()]).toEqual([undefined, 1, ['receipt']])
+    }))
+
   test('a Retry after the payment gets its result, and pays no more', () =>
     simulate(async (app) => {
       const { shop, openTab, wait } = await paying(app, way)
@@ -260,6 +314,28 @@ describe.each(ways)('with the conversation from %s', (way) => {
       expect([stale.error, lastOf(stale)[0], shop.paid.length]).toEqual([undefined, 'c0 output-available', 1])
     }))
 })
+
+test('a key of chat.send that is repeated after keepFor changes nothing', () =>
+  simulate(async (app) => {
+    const shop = shopOf('loadMessages')
+    shop.keepFor = '30s'
+    const { chat, untilExpired } = shop.open(app)
+    for (const key of ['one', 'one', 'two', 'one', 'three']) {
+      await chat.send('ada', 'chat-1', key, { key })
+      await untilExpired()
+    }
+    expect(shop.rows.texts()).toEqual(['one', 'Re one', 'two', 'Re two', 'three', 'Re three'])
+  }))
+
+test("an operator's restart gives an approved call a new key", () =>
+  simulate(async (app) => {
+    const { shop, chat, wait, turns } = await paying(app, 'the page')
+    const turn = (await turns()).find(({ endMs }) => endMs === undefined)
+    await wait(30)
+    await chat.turns.restart(turn?.id ?? '')
+    await wait(30)
+    expect(new Set(shop.paid).size).toBe(2)
+  }))
 
 test('a message waits for a call that a rule has approved', () =>
   simulate(async (app) => {
@@ -289,8 +365,8 @@ test('the late saves of a long conversation have the result too', () =>
     expect([shop.results(), shop.rows.texts().at(-1)]).toEqual([['receipt'], 'Re and now?'])
   }))
 
-describe.each(['down', 'missing'] as const)('if a replay finds its MCP server %s', (mcp) => {
-  async function replaying(app: App) {
+describe('if a replay finds its MCP server down', () => {
+  async function replaying(app: App, mcp: 'down' | 'missing' = 'down') {
     const shop = shopOf('the page')
     shop.beforeFinish = () => {
       shop.mcp = mcp
@@ -307,9 +383,16 @@ describe.each(['down', 'missing'] as const)('if a replay finds its MCP server %s
       await wait(15)
       shop.mcp = 'up'
       await asking
-      const why = mcp === 'down' ? 'status 503' : 'MCP server is down'
-      expect(notices.at(-1)).toMatchObject({ text: expect.stringMatching(`^retrying: .*${why}$`) })
+      expect(notices.at(-1)).toMatchObject({ text: 'retrying: status 503' })
       expect([page.error, lastOf(page)]).toEqual([undefined, ['c0 output-available', 'Re look']])
+    }))
+
+  test('and goes on without its tools, the model still gets the stored result', () =>
+    simulate(async (app) => {
+      const { shop, page, asking } = await replaying(app, 'missing')
+      await asking
+      expect([page.error, shop.heard]).toEqual([undefined, ['found']])
+      expect(lastOf(page)).toEqual(['c0 output-available', 'Re look'])
     }))
 
   test('for long, the page gets an error', () =>

@@ -58,11 +58,17 @@ export class ChatHistory {
     const saved = await options.loadMessages?.({ user, chatId, context })
     if (!Array.isArray(saved) || saved.length > 0) assertMessages('loadMessages', saved)
     const earlier = unsaved.reduce(withTurnMessages, saved)
-    if (continuesCalls(message) && !isAwaitedIn(earlier, request)) {
-      await state.change(state.keyOf(request), (turns) => turns.filter((turn) => turn.id !== id))
-      throw reject(outdatedText)
-    }
     const at = earlier.findIndex((each) => each.id === message.id)
+    const isResent =
+      at !== -1 &&
+      repeatsSend(
+        list.find((turn) => turn.id === id),
+        earlier.slice(at + 1),
+      )
+    if (isResent || (continuesCalls(message) && !isAwaitedIn(earlier, request))) {
+      await state.change(state.keyOf(request), (turns) => turns.filter((turn) => turn.id !== id))
+      throw reject(isResent ? 'the conversation already has the message with this key' : outdatedText)
+    }
     if (at !== -1 && message.role !== 'assistant') await this.#voidWork(request, earlier.slice(at))
     const conversation = withClosedApprovals(withMessages(earlier, [message]))
     assertFits(conversation)
@@ -149,6 +155,15 @@ export class ChatHistory {
         .terminate(id, { reason: 'the message that led to it was edited' })
         .catch(ifError('not-found'))
   }
+}
+
+/**
+ * Whether a turn whose message is in the conversation repeats the `key` of an expired `chat.send`. As an edit, it would
+ * drop the `later` messages. A rerun or a late save may find the message that the turn itself has saved.
+ */
+function repeatsSend(turn: ListedTurn | undefined, later: readonly UIMessage[]): boolean {
+  if (turn?.sender === undefined) return false
+  return (isActive(turn) && turn.rerun === undefined) || later.some(({ role }) => role !== 'assistant')
 }
 
 /** Leaves out a turn that continues an answer which an edit has replaced. It is void, but may not know that yet. */

@@ -3,7 +3,7 @@
 import type { UIMessage } from 'ai'
 import { runOfCurrentStep } from '../../blocks/workflows/engine/function-pass.ts'
 import { randomId } from '../../core/block/names.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { ifError, refusal } from '../../core/contracts/errors.ts'
 import { retryApproval } from './approval-retry.ts'
 import { outdatedText } from './chat-history.ts'
 import { assertRoom } from './chat-order.ts'
@@ -38,6 +38,8 @@ export interface Posted {
 /** How long a Stop waits for the POST that it names. An approval is fast, and a user may give it after a Stop. */
 const stopWaitMs = { question: 30_000, continuation: 2_000 }
 
+const expiredText = 'This tool call was already answered, and the conversation has moved on; reload the page'
+
 /** The errors that are the request's fault, unlike those of the application's `messages`. */
 const refusals = new WeakSet<object>()
 
@@ -69,6 +71,8 @@ export class ChatPosts {
     let reading = await state.read(key)
     const { id, isNew } = await this.#turnOf(post, reading, digest)
     const previous = currentOf(reading.list)
+    if (continuesCalls(messages.at(-1) as UIMessage) && (await this.#hasExpired(id, reading.list)))
+      refusing(() => conflict(expiredText))
     for (let mustAdd = isNew; mustAdd; reading = await state.read(key)) {
       const turn = await this.#listed(post, id, digest, reading.list)
       if (await this.#add(post, reading, turn, previous)) return { id }
@@ -104,9 +108,11 @@ export class ChatPosts {
       sender,
     } as const
     for (let isRetry = false; (await order.statusOf(id)) === undefined; isRetry = true) {
+      const reading = await state.read(key)
+      // The list may outlast the run, and must not have an id twice.
+      if (reading.list.some((other) => other.id === id)) break
       const stored = await records.newTurn(id, request, { loads: true }, isRetry)
-      if (await order.add(await state.read(key), turn, stored, { tags: [], whenBusy }))
-        return { id, isNew: true }
+      if (await order.add(reading, turn, stored, { tags: [], whenBusy })) return { id, isNew: true }
     }
     await order.advance(key, false)
     return { id, isNew: false }
@@ -135,6 +141,18 @@ export class ChatPosts {
     const keyedId = retryKey === null || twin !== undefined ? undefined : shortDigest([key, digest])
     if (keyedId !== undefined) return { id: keyedId, isNew: (await order.statusOf(keyedId)) === undefined }
     return { id: shortDigest([key, digest, list.map(({ id }) => id)]), isNew: true }
+  }
+
+  /**
+   * Whether the chat still knows of this turn, although its run is gone. Its answer cannot be streamed then, and a new
+   * run with its id would count as saved.
+   */
+  async #hasExpired(id: string, list: TurnList): Promise<boolean> {
+    const { order, endRuns } = this.#parts
+    const isKnown =
+      list.some((turn) => turn.id === id) ||
+      (await endRuns?.status(id).catch(ifError('not-found'))) !== undefined
+    return isKnown && (await order.statusOf(id)) === undefined
   }
 
   /** The turn that has already taken the results of these browser tools, unless it needs a Retry. Every tab runs them. */

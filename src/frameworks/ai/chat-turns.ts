@@ -7,6 +7,7 @@ import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
+import { ApprovedCalls } from './approved-calls.ts'
 import type { ChatTurn, Resource } from './chat-options.ts'
 import { saveWaitMs } from './chat-order.ts'
 import type { ChatParts } from './chat-parts.ts'
@@ -64,6 +65,8 @@ class TurnPass {
       return await options.answer({ ...request, ...own, messages: [...request.messages] })
     }
     const hooks = {
+      // An operator who restarts a turn wants its calls to take effect again.
+      approved: pass.wasRestarted ? undefined : new ApprovedCalls(this.#key, request.messages),
       isSteered: loads ? async () => isSteered((await state.read(this.#key)).list) : undefined,
       onApprovedResults: () => this.#stopIfOvertaken(),
     }

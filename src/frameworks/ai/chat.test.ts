@@ -295,22 +295,28 @@ test('Stop during the words warns of no step that has finished', async () => {
   expect(warnings).toEqual([])
 })
 
-test('a replay that lacks a tool parks its turn, and tells the page that it is retried', async () => {
+test('a replay that lacks the tool of an open call parks its turn, and tells the page that it is retried', async () => {
   let name = 'look'
-  const model = modelOf(function* (request) {
-    yield* text('a b ')
-    if (roundOf(request) === 0) return yield* [call('1', 'look'), finish('tool-calls')]
-    name = 'find'
-    throw refusal(503)
-  })
+  const model = modelOf(() => [...text('a b '), call('1', 'look'), finish('tool-calls')])
+  // Its call is still open when the task ends, to wait for the retry.
+  const look = toolOf(() => ((name = 'find'), Promise.reject(refusal(503))))
+  const toolSteps = () => ({ [name]: { attempts: 2, backoff: { first: 200 } } })
   const { route, warnings } = await chatOf({
     // The timer makes every call a late one, also in the replay.
     answer: (turn) =>
-      answerWith(model, {
-        tools: { [name]: toolOf(() => 1) },
-        prepareStep: () => sleep(20, undefined),
-        toolApproval: () => sleep(20, undefined),
-      })(turn),
+      streamText(
+        turn.durable(
+          {
+            model,
+            prompt: 'Hi',
+            tools: { [name]: look },
+            stopWhen: () => false,
+            prepareStep: () => sleep(20, undefined),
+            toolApproval: () => sleep(20, undefined),
+          },
+          { toolSteps: toolSteps() },
+        ),
+      ).toUIMessageStream(),
     onError: (error, { state }) => `${state} ${(error as Error).message}`,
   })
   const notices: unknown[] = []
@@ -332,7 +338,7 @@ test('a replay that stops short of its history parks its turn, and tells the pag
   const tools = { look: toolOf(() => 1) }
   const { page, endings } = await chatOf({
     answer: ({ durable }) =>
-      streamText(durable({ model, tools, prompt: 'Hi', stopWhen: () => isSpent })).toUIMessageStream(),
+      streamText({ ...durable({ model, tools, prompt: 'Hi' }), stopWhen: () => isSpent }).toUIMessageStream(),
     onError: (_, { state }) => state,
   })
   await page.sendMessage({ text: 'Hi' })

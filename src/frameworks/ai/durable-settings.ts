@@ -12,10 +12,12 @@ import { durableModel } from './durable-model.ts'
 import { checkOptions, type DurableSettings } from './durable-options.ts'
 import { durableTool, isDurable, stepNameOf } from './durable-tools.ts'
 import { LateTools } from './late-tools.ts'
+import { LoopDecisions, type StopWhen } from './loop-decisions.ts'
 import { ranWithoutStep } from './migrations/live-turns.ts'
 import { OnceCallbacks } from './once-callbacks.ts'
 import { PageApprovals } from './page-approvals.ts'
 import { realTelemetry } from './real-telemetry.ts'
+import { standInsFor } from './removed-tools.ts'
 import { retriesOf } from './side-calls.ts'
 import type { CallLimits, MakeDurable } from './stream-options.ts'
 import { type Approvals, ToolApprovals } from './tool-approvals.ts'
@@ -26,6 +28,8 @@ type Repair = (question: { toolCall: ToolCall & { providerExecuted?: boolean } }
 export interface SdkSettings extends DurableSettings {
   readonly maxRetries?: number
   readonly timeout?: number | { readonly totalMs?: number }
+  readonly stopWhen?: StopWhen
+  readonly activeTools?: readonly string[]
   readonly prepareStep?: PrepareStepFunction<ToolSet>
   readonly prepareCall?: (call: SdkSettings) => PromiseLike<SdkSettings | undefined> | SdkSettings | undefined
   readonly repairToolCall?: unknown
@@ -70,6 +74,7 @@ export function durableCall(agent: Agent, prefixes: Prefixes, settings: SdkSetti
     retries: retriesOf(settings),
     telemetry: pass && realTelemetry(pass, settings.telemetry ?? settings.experimental_telemetry),
     ending: pass && callbacks && new CallEnding(pass, callbacks, agent.pipe === undefined),
+    decisions: pass && new LoopDecisions(pass, prefixes.callbacks),
     callbacks,
     lateTools,
   }
@@ -89,9 +94,15 @@ class CallSettings {
 
   of(settings: SdkSettings): SdkSettings {
     const turn = this.#turn
-    const { tools, toolApproval, prepareStep, prepareCall } = settings
+    const { decisions } = turn
+    const { toolApproval, stopWhen, prepareStep, prepareCall } = settings
+    const standIns = standInsFor(turn, settings.tools ?? {})
+    const removed = Object.keys(standIns)
+    const tools = removed.length === 0 ? settings.tools : { ...settings.tools, ...standIns }
+    const activeTools = settings.activeTools && [...settings.activeTools, ...removed]
     const prepareDurableStep: typeof prepareStep = async (step) => {
-      const prepared = await prepareStep?.(step)
+      const own = await prepareStep?.(step)
+      const prepared = decisions ? decisions.prepared(step.stepNumber, own, tools ?? {}, activeTools) : own
       return prepared?.model === undefined
         ? prepared
         : { ...prepared, model: durableModel(turn, prepared.model) }
@@ -101,7 +112,9 @@ class CallSettings {
       const prepared = await prepareCall?.({
         ...call,
         ...(call.model === model && { model: settings.model }),
-        ...(call.tools === durableTools && { tools }),
+        ...(call.tools === durableTools && { tools: settings.tools }),
+        ...(call.stopWhen === durableStop && { stopWhen }),
+        ...(call.prepareStep === prepareDurableStep && { prepareStep }),
       })
       return prepared && this.of({ ...prepared, prepareCall: undefined })
     }
@@ -109,6 +122,7 @@ class CallSettings {
     const findsLateTools = turn.pipe !== undefined || turn.pass?.findsLateTools !== false
     const durableTools = mapValues(tools ?? {}, (tool, name) => this.#tool(name, tool))
     const model = durableModel(turn, settings.model)
+    const durableStop = stopWhen && (decisions?.stopWhen(stopWhen) ?? stopWhen)
     // The SDK prefers `telemetry`. Use the older name if we can, so one set beside these settings still wins.
     const field = settings.telemetry === undefined ? 'experimental_telemetry' : 'telemetry'
     const isEnabled = turn.telemetry !== undefined && settings[field]?.isEnabled !== false
@@ -123,6 +137,8 @@ class CallSettings {
       model,
       ...(tools && { tools: durableTools }),
       ...(toolApproval && { toolApproval: this.#policy(toolApproval, tools) }),
+      ...(activeTools && { activeTools }),
+      ...(stopWhen && { stopWhen: durableStop }),
       ...(prepareStep && { prepareStep: prepareDurableStep }),
       ...(prepareCall && findsLateTools && { prepareCall: prepareDurableCall }),
       ...(isEnabled && { [field]: { ...settings[field], integrations: turn.telemetry } }),

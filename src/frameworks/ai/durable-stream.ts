@@ -9,6 +9,7 @@ import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { requiredPass } from '../agents/tool-step.ts'
+import type { ApprovedCalls } from './approved-calls.ts'
 import { checkBudget } from './durable-options.ts'
 import { makeDurable } from './durable-settings.ts'
 import { passOverShownSteps } from './migrations/live-turns.ts'
@@ -50,6 +51,7 @@ export function messageIdOf(runId: string, messages: readonly UIMessage[] | unde
 
 /** What a chat adds to the stream of its turn. */
 interface ChatHooks {
+  readonly approved?: ApprovedCalls | undefined
   /** Whether a message waits to steer the turn. */
   readonly isSteered?: (() => Promise<boolean>) | undefined
   /** Called once the stored stream has the results of all approved calls, also in a replay. It must not throw. */
@@ -61,7 +63,7 @@ export async function streamToPage(
   workflow: WorkflowContext,
   options: DurableStreamOptions,
   answer: (durable: MakeDurable) => AnswerStream | PromiseLike<AnswerStream>,
-  { isSteered, onApprovedResults }: ChatHooks = {},
+  { approved, isSteered, onApprovedResults }: ChatHooks = {},
 ): Promise<UIMessageChunk[]> {
   const pass = checkedPass(workflow, options, answer)
   const page = new PageStream(pass, options.live, options.onError)
@@ -84,7 +86,7 @@ export async function streamToPage(
   passOverShownSteps(pass)
   try {
     await page.load()
-    const stream = await answer(makeDurable({ workflow, pass, pipe, budget: options.budget }))
+    const stream = await answer(makeDurable({ workflow, pass, pipe, approved, budget: options.budget }))
     const expected = 'a function that returns a UI message stream, such as result.toUIMessageStream()'
     if (!(Symbol.asyncIterator in Object(stream))) throw invalidArgument('answer', typeof stream, expected)
     const messageId = messageIdOf(workflow.id, options.messages)

@@ -146,7 +146,8 @@ async function runAsStep(turn: Turn, call: ToolCall, invoke: Invoke, options: Op
       throw error
     })
   }
-  const step = { ...stepNameOf(turn, call), signal: options.abortSignal, options: limits }
+  const nonce = turn.approved?.takeNonce(call)
+  const step = { ...stepNameOf(turn, call), signal: options.abortSignal, options: limits, nonce }
   // The application's stream gets the tool's own error. Other code must see the same in a replay, so it gets the copy.
   return await toolStep(workflow, step, attempt).catch((error: unknown) =>
     Promise.reject(turn.pipe && lastFailure ? lastFailure.error : error),

@@ -11,6 +11,7 @@ import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
 import { thrownBy } from '../agents/tool-step.ts'
 import type { Request, StoredReply } from './model-reply.ts'
 import type { Report } from './real-telemetry.ts'
+import { withoutStandIns } from './removed-tools.ts'
 import { untilRetry } from './side-calls.ts'
 import type { Turn } from './turn.ts'
 
@@ -47,8 +48,10 @@ const emptyReply: StoredReply = {
 }
 
 /** Returns the stored reply, or calls the provider. The step's name is `model`, so a deploy may change the model. */
-export async function modelStep(turn: Turn, request: Request, provider: Provider): Promise<StoredReply> {
+export async function modelStep(turn: Turn, given: Request, provider: Provider): Promise<StoredReply> {
   const { workflow, pass, pipe, ending } = turn
+  const request = withoutStandIns(given)
+  const onReply = turn.decisions?.watch(given)
   const call: ModelCall = { turn, request, provider, report: turn.telemetry?.nextModelCall() }
   try {
     // A tool that has bypassed `durable` would run again in every replay, so refuse it before the model can call it.
@@ -56,6 +59,7 @@ export async function modelStep(turn: Turn, request: Request, provider: Provider
     const run = () =>
       workflow.step(`${turn.prefix}model`, (step) => runAttempt(call, step), stepOptions(call))
     const reply = await (ending?.waitingFor(run) ?? run())
+    onReply?.(reply)
     if (reply.model === emptyReply.model) pipe?.onSteered?.()
     return reply
   } catch (error) {

@@ -1,7 +1,9 @@
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
+import type { ApprovedCalls } from './approved-calls.ts'
 import type { CallEnding } from './call-ending.ts'
 import type { DurableOptions } from './durable-options.ts'
+import type { LoopDecisions } from './loop-decisions.ts'
 import type { Request } from './model-reply.ts'
 import type { OnceCallbacks } from './once-callbacks.ts'
 import type { RealTelemetry } from './real-telemetry.ts'
@@ -15,6 +17,8 @@ export interface Agent extends DurableOptions {
   readonly scope?: string | undefined
   /** Set if the replies pass through the application's own stream while they arrive. */
   readonly pipe?: Pipe | undefined
+  /** In a chat: the calls that the turn's request approves. */
+  readonly approved?: ApprovedCalls | undefined
 }
 
 /** What the model, tools and approvals of one AI SDK call share. */
@@ -25,6 +29,7 @@ export interface Turn extends Agent {
   readonly telemetry: RealTelemetry | undefined
   readonly callbacks: OnceCallbacks | undefined
   readonly ending: CallEnding | undefined
+  readonly decisions: LoopDecisions | undefined
   readonly lateTools: { assertNone(): void } | undefined
 }
 

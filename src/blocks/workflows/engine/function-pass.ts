@@ -56,6 +56,8 @@ const markChars = 8
 /** A task waits this long for the pass's resources to close. */
 const maxReleaseMs = 5_000
 
+const markOf = (name: string): string => ` ${digestOf(name).slice(0, markChars)}`
+
 export class FunctionPass {
   readonly world: World
   readonly isDry: boolean
@@ -143,6 +145,12 @@ export class FunctionPass {
     return wasRerun(record) ? digestOf(record.identity.nonce).slice(0, markChars) : undefined
   }
 
+  /** True after an operator's restart, unless a resume has followed it. */
+  get wasRestarted(): boolean {
+    const { record } = this.#deps.journal
+    return wasRerun(record) && record.repair.resumed === undefined
+  }
+
   /** Reads whether the run has ended. A termination first interrupts the job, so after that it waits for the commit. */
   hasRunEnded(): Promise<boolean> {
     const { parts, path, job } = this.#deps.journal
@@ -199,21 +207,29 @@ export class FunctionPass {
   }
 
   /**
-   * Runs the callback unless an earlier pass did so before its last commit. One that calls the workflow runs every
-   * time.
+   * Runs the callback unless an earlier pass has stored that it did, which the next commit does. One that calls the
+   * workflow runs every time.
    */
   async once<Result>(name: string, callback: () => Result): Promise<Awaited<Result> | undefined> {
-    const { record, lifecycle } = this.#deps.journal
-    const mark = ` ${digestOf(name).slice(0, markChars)}`
     const isAhead = this.isLookingAhead && this.#deps.replay.hasCaughtUp
-    if (this.isTrial || isAhead || record.output.reported?.includes(mark) === true) return undefined
+    if (this.isTrial || isAhead || this.hasMark(name)) return undefined
     const scope: Scope = { step: undefined }
     try {
       return (await this.#inScope(scope, callback)) as Awaited<Result>
     } finally {
-      if (scope.hasCalled !== true)
-        lifecycle.note({ output: { reported: (record.output.reported ?? '') + mark } })
+      if (scope.hasCalled !== true) this.mark(name)
     }
+  }
+
+  /** Notes a fact for later passes, without a step. It is stored before any later step is, and soon in any case. */
+  mark(name: string): void {
+    const { journal, scheduler } = this.#deps
+    journal.lifecycle.note({ output: { reported: (journal.record.output.reported ?? '') + markOf(name) } })
+    if (!this.isDry) scheduler.saveNotesSoon()
+  }
+
+  hasMark(name: string): boolean {
+    return this.#deps.journal.record.output.reported?.includes(markOf(name)) === true
   }
 
   /** Resolves once every outcome that the function has got is stored. */

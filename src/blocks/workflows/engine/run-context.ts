@@ -4,6 +4,7 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
 import { checkedName } from '../../../core/block/names.ts'
+import { givenNonce, type WithGivenNonce } from '../../../core/block/step-origin.ts'
 import { leafStep, stepEffect, type WithStepEffect } from '../../../core/block/step-origin.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -82,7 +83,9 @@ export class RunContext implements api.WorkflowContext {
   step<Result>(
     name: string,
     run: (context: api.RunningStep) => Result | Promise<Result>,
-    options: api.WorkflowStepOptions<Result> & WithStepEffect & { readonly isBranch?: boolean } = {},
+    options: api.WorkflowStepOptions<Result> &
+      WithStepEffect &
+      WithGivenNonce & { readonly isBranch?: boolean } = {},
   ): Promise<Result> {
     if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
     const { isBranch, stopTimeout, retryFor } = options
@@ -104,7 +107,9 @@ export class RunContext implements api.WorkflowContext {
     const { args } = options
     if (args !== undefined) inputText('args', args, payloadBytesMax)
     const fact = args === undefined ? undefined : { name: `the args of step "${name}"`, value: args }
-    const traits = { isBranch, effect: options[stepEffect] }
+    const nonce = options[givenNonce]
+    const given = nonce === undefined ? undefined : { key: `${nonce}.${encodeURIComponent(name)}` }
+    const traits = { isBranch, effect: options[stepEffect], ...given }
     return this.#activity(name, activity, { undo, fact, traits }, leafStep in options)
   }
 

@@ -24,6 +24,8 @@ interface Entry {
 }
 
 const saveSoonMs = 20
+/** A note waits this long for a commit that would be made anyway. */
+const saveNotesMs = 100
 const minTimerMs = 10
 /** A task that stays open through a wait checks this often whether it still may. */
 const stayCheckMs = 500
@@ -53,6 +55,8 @@ export class Scheduler {
   #inFlight = 0
   #wakeUp = Promise.withResolvers<void>()
   #saveTimer: Timer | undefined
+  #notesTimer: Timer | undefined
+  #areNotesDue = false
   #isLingering = false
 
   constructor(deps: Deps, onTaskEnd: (reason: unknown) => void) {
@@ -75,6 +79,7 @@ export class Scheduler {
   endTask(reason: unknown): void {
     if (this.taskOver.fired !== undefined) return
     this.#saveTimer?.cancel()
+    this.#forgetNotes()
     this.taskOver.abort(reason)
     this.#onTaskEnd(reason)
     this.notify()
@@ -99,6 +104,7 @@ export class Scheduler {
       if (this.#announceIdle()) continue
       if (hold.release()) continue
       if (!isDone() && (conditions.endOne() || this.#endOneWait(polled))) continue
+      if (this.#areNotesDue) void this.save()
       const hasToWait = this.#waitingBranches > 0 || replay.isHolding
       const stays = !isDone() && this.#stays.values().some((mustStay) => mustStay())
       if (this.#inFlight === 0 && !stays && (isDone() || hasToWait)) {
@@ -163,6 +169,7 @@ export class Scheduler {
     const { journal } = this.#deps
     journal.lifecycle.hasUnsavedChanges = false
     this.#saveTimer?.cancel()
+    this.#forgetNotes()
     this.latestSave = this.track(journal.save())
     return this.latestSave
   }
@@ -170,6 +177,21 @@ export class Scheduler {
   /** Saves unless something else does so first, so that operators see a step that takes a while. */
   saveSoon(): void {
     this.#saveTimer ??= housekeepingTimers(this.#deps.journal.world).after(saveSoonMs, () => void this.save())
+  }
+
+  /** Like `saveSoon`, for what the function has noted. Only the loop saves it, so no save follows the task's last. */
+  saveNotesSoon(): void {
+    if (this.taskOver.fired !== undefined) return
+    this.#notesTimer ??= housekeepingTimers(this.#deps.journal.world).after(saveNotesMs, () => {
+      this.#areNotesDue = true
+      this.notify()
+    })
+  }
+
+  #forgetNotes(): void {
+    this.#notesTimer?.cancel()
+    this.#notesTimer = undefined
+    this.#areNotesDue = false
   }
 
   /** Keeps the task open while `work` is in flight. If that fails, the task does. After the task's end, it halts. */

@@ -76,6 +76,7 @@ export type StepTraits = Pick<
   | 'isBranch'
   | 'isInternal'
   | 'effect'
+  | 'key'
   | 'isSql'
   | 'lock'
   | 'token'

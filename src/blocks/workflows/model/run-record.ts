@@ -190,7 +190,7 @@ export interface StepRecord extends Attempts {
   isBranch?: boolean
   /** True if the step also stores its result in the application's SQL database. */
   readonly isSql?: boolean
-  /** The step's idempotency key, if it ran before a restart or a resume. */
+  /** The step's idempotency key, if it ran before a restart or a resume, or a binding has given it one. */
   key?: string
   child?: Child
   /** The lock that the step takes, and how long it waits for that. A stored step may lack the wait. */
@@ -406,7 +406,7 @@ interface Output {
   readonly hasStream?: true | undefined
   /** The name of that stream. Set by each task. */
   readonly streamName?: string | undefined
-  /** Grows by a short hash for each callback of an agent framework that has run, and that a replay must skip. */
+  /** Grows by a short hash for each callback of an agent framework that has run, and for each decision of its loop. */
   readonly reported?: string | undefined
   /** Set by an agent framework: the W3C `traceparent` of its spans. */
   readonly trace?: string | undefined

@@ -28,6 +28,7 @@ function sceneOf({ store, world }: App) {
       .filter(({ role }) => role === 'tool').length
     const name = questionIn(request).split(' ')[round] ?? ''
     await wait(1)
+    if (name === 'fail') throw Object.assign(new Error('refused'), { statusCode: 400 })
     yield* name in tools ? [call(`c${round}`, name), finish('tool-calls')] : [...text('Done'), finish()]
   })
   const tools = {
@@ -88,6 +89,25 @@ test.each([0.5, 100])("a page that opens %d s after the question runs the browse
     expect([rows.texts(), seen]).toMatchObject([located, { located: 1, worked: 1, errors: [] }])
   }),
 )
+
+test('each failed turn calls onError once in each tab', () =>
+  simulate(async (app) => {
+    const { chat, seen, wait, openTab } = sceneOf(app)
+    const [{ page }, other] = [openTab(), openTab()]
+    const senders = [
+      () => page.sendMessage({ text: 'fail' }),
+      () => other.follower.send({ text: 'work fail' }),
+      () => chat.send('ada', 'chat-1', 'fail'),
+    ]
+    for (const send of senders) {
+      await send()
+      await wait(30)
+      expect([seen.errors.splice(0).length, page.status, other.page.status]).toEqual([2, 'error', 'error'])
+    }
+    await chat.send('ada', 'chat-1', 'hello')
+    await wait(30)
+    expect([seen.errors, page.status, other.texts().at(-1)]).toEqual([[], 'ready', 'Done'])
+  }))
 
 test("a hidden tab asks every few seconds, and runs the browser's tool", () =>
   simulate(async (app) => {

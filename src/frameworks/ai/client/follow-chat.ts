@@ -3,7 +3,7 @@
 import type { UIMessage } from 'ai'
 import { type ChatNews, turnHeader, type WhenBusy, withMessages } from '../conversation.ts'
 import type { FollowedChat } from './followed-chat.ts'
-import { isCut, LoadedCalls, markBusy, withUnsent } from './page-state.ts'
+import { isCut, LoadedCalls, markBusy, ShownErrors, withUnsent } from './page-state.ts'
 import { webSurroundings } from './web-surroundings.ts'
 
 /** Options for {@link followChat}. */
@@ -48,6 +48,7 @@ export class ChatFollower<Message extends UIMessage = UIMessage> {
   readonly #surroundings: typeof webSurroundings
   readonly #closed = new AbortController()
   readonly #calls: LoadedCalls<Message>
+  readonly #errors = new ShownErrors()
   /** The ids of the messages that the server has not confirmed yet, in order. */
   readonly #unsent: string[] = []
   /** The ids of all messages that this page has seen on the server. */
@@ -179,6 +180,7 @@ export class ChatFollower<Message extends UIMessage = UIMessage> {
       !this.#closed.signal.aborted &&
       (this.#shown !== this.#news || this.#news?.running !== undefined)
     ) {
+      if (!this.#isIdle) this.#errors.reads(this.#news?.running)
       const isCutOff = this.#isIdle && isCut(this.#chat.error)
       if (this.#isIdle && (this.#shown !== this.#news || isCutOff))
         await this.#showNews().catch(() => pause(retryMs))
@@ -203,12 +205,17 @@ export class ChatFollower<Message extends UIMessage = UIMessage> {
       return void (this.#shown = news)
     // The user has sent something meanwhile, or what was loaded may be newer than the news.
     if (!this.#isIdle || this.#news !== news || this.#closed.signal.aborted) return
+    const hasError = this.#errors.has(chat.error, news)
+    // The turn is parked, or about to fail. Only its stream has the words that the page shows.
+    if (hasError && news.running !== undefined) return void (this.#shown = news)
     this.#calls.show(withUnsent(messages, chat, news, this.#stored), news)
     this.#shown = news
     // The error of a cut connection would stay, although the page now has the whole answer. A resume clears it.
     const hasOldError = isCut(chat.error) && chat.messages.at(-1)?.role === 'assistant'
     const turn = news.running ?? news.failed ?? (hasOldError ? 'none' : undefined)
     if (news.running !== undefined) markBusy(chat)
-    if (turn !== undefined) await chat.resumeStream({ headers: { [turnHeader]: turn } })
+    if (turn === undefined || hasError) return
+    this.#errors.reads(turn)
+    await chat.resumeStream({ headers: { [turnHeader]: turn } })
   }
 }

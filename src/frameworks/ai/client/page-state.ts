@@ -42,6 +42,34 @@ export function isCut(error: (Error & { readonly statusCode?: number }) | undefi
   )
 }
 
+/** Knows which turn's error a page shows. Each resume of that turn would call the page's `onError` again. */
+export class ShownErrors {
+  /** The turn whose stream the page has read last, as far as that is known. */
+  #read: string | undefined
+  #shown: { readonly error: Error; readonly turn: string | undefined } | undefined
+  /** The turn that the last news had as failed. If it runs again, it was resumed. */
+  #failed: string | undefined
+
+  reads(turn: string | undefined): void {
+    this.#read = turn
+  }
+
+  /** Whether the page's error is that of the running or failed turn. A refused request has a `statusCode`. */
+  has(
+    error: (Error & { readonly statusCode?: number }) | undefined,
+    { running, failed }: ChatNews<unknown>,
+  ): boolean {
+    const isResumed = running !== undefined && running === this.#failed
+    const read = this.#read
+    this.#read = undefined
+    this.#failed = failed
+    if (error === undefined || isCut(error) || error.statusCode !== undefined) return false
+    // The page's own turn may have failed before any news of it came.
+    if (this.#shown?.error !== error) this.#shown = { error, turn: read ?? failed }
+    return !isResumed && this.#shown.turn !== undefined && this.#shown.turn === (running ?? failed)
+  }
+}
+
 /** `useChat` looks idle until a resumed stream has begun. A message sent meanwhile would mix with that stream. */
 export function markBusy(chat: object): void {
   ;(chat as Internals).setStatus?.({ status: 'submitted' })
