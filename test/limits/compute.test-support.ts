@@ -179,8 +179,15 @@ const transactions = table(simulated, [
   limit('patches of a saga', { max: 100 }, refused('failed', 'at most 100 patches'), (app, n) =>
     runSaga(app, n, async (saga, name) => saga.patched(name)),
   ),
-  limit("bytes of a saga's state", { max: 64 * KiB }, refused('failed', 'at most 65536'), (app, n) =>
-    runSaga(app, 1, async (saga) => saga.setState(json(n))),
+  limit(
+    "bytes of a saga's state",
+    { max: 256 * KiB },
+    tooLarge('at most 262144'),
+    async ({ transactions }, n) => {
+      const flow = transactions.open('a', async (saga) => saga.setState(json(n)))
+      await flow.run(null, { id: '1' })
+      return await flow.state('1')
+    },
   ),
   limit(
     'signals that a saga has not taken',

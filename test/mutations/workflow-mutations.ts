@@ -130,8 +130,9 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'failed-step-is-not-compensated',
     file: 'blocks/workflows/engine/compensations.ts',
-    find: "step.undo?.state !== 'open'",
-    replace: "step.undo?.state !== 'open' || step.state !== 'done'",
+    find: "if (step.undo?.state !== 'open') return",
+    replace:
+      "if (step.undo?.state !== 'open' || step.state !== 'done') return lifecycle.waiveCompensation(step)",
     source: 'a step without an answer may have happened',
     test: 'blocks/workflows/saga.test.ts',
     title: 'a failure undoes|before its end',

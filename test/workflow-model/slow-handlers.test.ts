@@ -8,8 +8,10 @@ import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { effort } from '../levels/level.ts'
 
 const id = '1'
-/** The function may wait 5 seconds for each of a program's messages. The rest is for the store. */
-const maxLateMs = 4 * 5_000 + 2_000
+/** For each of a program's messages, the function may wait for ten attempts, and for a check of a child. */
+const maxLateMs = 4 * 85_000
+const outageMs = 400_000
+const retries = { backoff: { first: '5s', max: '5s' } } as const
 
 function programOf(seed: number) {
   const random = new SeededRandom(seed)
@@ -17,11 +19,11 @@ function programOf(seed: number) {
   const some = <T>(max: number, make: () => T): T[] => Array.from({ length: random.integer(1, max) }, make)
   return {
     branches: some(2, () => some(3, () => ({ ms: pick(0, 5_000, 30_000), isRace: pick(true, false) }))),
-    messages: some(4, () => ({
-      afterMs: pick(0, 1_000, 5_000, 25_000),
-      slowMs: pick(0, 1_000, 5_000, 100_000),
-      how: pick('fails', 'hangs', 'child'),
-    })),
+    messages: some(4, () => {
+      const how = pick('fails', 'hangs', 'child')
+      const slowMs = pick(0, 1_000, 10_000, how === 'hangs' ? 60_000 : outageMs)
+      return { afterMs: pick(0, 1_000, 5_000, 25_000), slowMs, how }
+    }),
     ending: pick('return', 'continue', 'cancel'),
   }
 }
@@ -41,7 +43,7 @@ async function check(
     else if (nowMs() < firstAttempts.getOrInsert(n, nowMs()) + slowMs) throw new Error('down')
     booked.add(n)
   }
-  const books = service.open('book', (workflow, n: number) => workflow.step('book', () => book(n)))
+  const books = service.open('book', (workflow, n: number) => workflow.step('book', () => book(n), retries))
   const body = async (workflow: WorkflowContext, carried: string[] | null): Promise<string[]> => {
     if (carried !== null) return carried
     const seen: string[] = []
@@ -49,7 +51,7 @@ async function check(
       seen.push(`began ${n}`)
       await (messages[n]?.how === 'child'
         ? workflow.child('book', books, n)
-        : workflow.step('book', () => book(n)))
+        : workflow.step('book', () => book(n), retries))
       seen.push(`booked ${n}`)
     })
     const pay = async (months: (typeof branches)[number]): Promise<void> => {
@@ -70,9 +72,9 @@ async function check(
     await settle(afterMs).then(() => runs.signal(id, 'add', n))
   await replayWorkflow(body, JSON.parse(JSON.stringify(await runs.history(id))))
   const isCancelled = ending === 'cancel' && (await runs.cancel(id))
-  await settle(600_000)
+  await runs.result(id).catch(() => {})
   expect((await runs.status(id)).runState).toBe(isCancelled ? 'cancelled' : 'completed')
-  expect(Math.max(...lateMs), 'no handler holds up a charge').toBeLessThan(maxLateMs)
+  expect(Math.max(...lateMs), 'no outage holds up a charge').toBeLessThan(maxLateMs)
   if (isCancelled) return false
   const seen = (await runs.result(id)) as string[]
   const handled = seen.filter((event) => event !== 'due')
@@ -81,10 +83,12 @@ async function check(
   )
   const atCharges = seen.flatMap((event, i) => (event === 'due' ? seen.slice(0, i).join() : []))
   expect(charged.toSorted(), 'every replay sees what the charges saw').toEqual(atCharges.toSorted())
-  return charged.some((args) => /began \d(,due)*$/.test(args))
+  const overtaken = charged.flatMap((args) => /began (\d)(,due)*$/.exec(args)?.[1] ?? [])
+  for (const n of overtaken) expect(messages[Number(n)]?.slowMs, 'only an outage is overtaken').toBe(outageMs)
+  return overtaken.length > 0
 }
 
-test('no handler holds up a charge, changes a replay, or is missing from the result', async () => {
+test('a charge overtakes only a handler in an outage, which changes no replay, and is in the result', async () => {
   let overlaps = 0
   for (let seed = 1; seed <= effort(20, 400); seed++) {
     const program = programOf(seed)

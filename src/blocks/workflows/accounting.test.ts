@@ -29,7 +29,6 @@ test.each<[string, (saga: WorkflowContext, child: Parameters<WorkflowContext['ch
     (saga) => saga.transaction('a', (data) => Array.from({ length: 200 }, (_, i) => data.put(`k${i}`, i))),
   ],
   ['a large heartbeat', (saga) => saga.step('a', ({ heartbeat }) => heartbeat(tooLarge))],
-  ['a large state', (saga) => saga.setState(tooLarge)],
   ['a large child input', (saga, child) => saga.child('a', child, tooLarge)],
   ['a bad duration', (saga) => saga.sleep('a', Number.NaN)],
   ['a bad race', (saga) => saga.race({ a: Promise.resolve() })],

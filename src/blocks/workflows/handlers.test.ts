@@ -1,12 +1,16 @@
 // Handlers for signals and updates, conditions, and tags that change.
 import { expect, test } from 'vitest'
+import { prefixRange } from '../../core/base/bytes.ts'
 import { simulate } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { replayWorkflow, testWorkflow } from '../../programs/testing/workflows/index.ts'
+import { transactionsPrefix } from './adapters/keys/run-keys.ts'
 import { deployBed } from './deploy-bed.test-support.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const id = '1'
+/** With these pauses, an outage shows within a minute. */
+const briefly = { backoff: { first: '5s', max: '5s' } } as const
 
 const wallet =
   (limit: number, booked = new Map<string, number>()) =>
@@ -115,51 +119,78 @@ test('the function does not continue as new during the steps of a handler', () =
     expect((await runs.status(id)).unresolved).toEqual([{ name: 'early', reason: 'unread-signal' }])
   }))
 
-const slowWork = ['is retried', 'hangs', 'is in a child'] as const
-
-test.each(slowWork.flatMap((how) => ['signal', 'update'].map((kind) => [kind, how])))(
-  'rent is charged on time while the step of a handler (%s) %s',
-  (kind, how) =>
+test.each(['is retried', 'is retried in a child', 'sleeps in a child'])(
+  'rent is charged while the work of a signal handler %s',
+  (how) =>
     simulate(async (app) => {
       const { runs, service, deploy, settle } = deployBed(app)
       const charged: number[] = []
       let isDown = true
-      const send = async () => {
-        if (how === 'hangs') await settle(isDown ? 300_000 : 0)
-        else if (isDown) throw new Error('the mail service is down')
-      }
-      const mails = service.open('mail', (workflow) => workflow.step('send', send))
+      const send = () => (isDown ? Promise.reject(new Error('the mail service is down')) : undefined)
+      const mails = service.open('mail', (workflow) =>
+        how === 'sleeps in a child' ? workflow.sleep('later', '7m') : workflow.step('send', send, briefly),
+      )
       await deploy(async (workflow) => {
         const confirmed: string[] = []
-        workflow[kind === 'signal' ? 'onSignal' : 'onUpdate']<string>('email', async (email) => {
-          await (how === 'is in a child' ? workflow.child('mail', mails, null) : workflow.step('mail', send))
+        workflow.onSignal<string>('email', async (email) => {
+          await (how === 'is retried'
+            ? workflow.step('mail', send, briefly)
+            : workflow.child('mail', mails, null))
           confirmed.push(email)
         })
         for (const month of [1, 2, 3]) {
-          await workflow.sleep('month', '1m')
+          await workflow.sleep('month', '2m')
           await workflow.step('rent', () => void charged.push(month))
         }
         return confirmed
       }).start(null, { id })
-      const tell = (email: string) =>
-        kind === 'signal'
-          ? runs.signal(id, 'email', email)
-          : runs.update(id, 'email', email, { timeout: '1h' })
-      const told = tell('a@example.com')
-      // A second message waits behind the first, and holds up nothing either.
-      await settle(70_000)
+      await runs.signal(id, 'email', 'a@example.com')
+      await settle(130_000)
       expect(charged).toEqual([1])
-      const toldAgain = tell('b@example.com')
-      await settle(120_000)
+      // A second message waits behind the first, and holds up nothing either.
+      await runs.signal(id, 'email', 'b@example.com')
+      await settle(240_000)
       expect(charged).toEqual([1, 2, 3])
       isDown = false
-      await Promise.all([told, toldAgain])
       // The result still has the changes of both.
       expect(await runs.result(id)).toEqual(['a@example.com', 'b@example.com'])
     }),
 )
 
-test('a slow handler holds up neither a condition nor its timeout, through a crash at every commit', () =>
+test.each([
+  ...['is slow', 'is slow in a child', 'fails three times'].flatMap((how) => [
+    ['signal', how],
+    ['update', how],
+  ]),
+  ...['is in an outage', 'is in an outage in a child', 'sleeps'].map((how) => ['update', how]),
+])('a deadline does not overtake the handler of a %s whose work %s', (kind, how) =>
+  simulate(async (app) => {
+    const { runs, service, deploy, settle } = deployBed(app)
+    let failuresLeft = how.includes('outage') ? 12 : how.includes('fails') ? 3 : 0
+    const check = async () => {
+      await settle(how.includes('slow') ? 330_000 : 2_000)
+      if (failuresLeft-- > 0) throw new Error('down')
+    }
+    const checks = service.open('check', (workflow) => workflow.step('check', check, briefly))
+    await deploy(async (workflow) => {
+      let pledges = 0
+      workflow[kind === 'signal' ? 'onSignal' : 'onUpdate']('pledge', async () => {
+        if (how === 'sleeps') await workflow.sleep('poll', '1m')
+        await (how.includes('child')
+          ? workflow.child('check', checks, null)
+          : workflow.step('check', check, briefly))
+        pledges += 1
+      })
+      await workflow.sleep('funding', '3s')
+      const all = pledges
+      return await workflow.step('capture', () => all)
+    }).start(null, { id })
+    await (kind === 'signal' ? runs.signal(id, 'pledge') : runs.update(id, 'pledge', null, { timeout: '1h' }))
+    expect(await runs.result(id)).toBe(1)
+  }),
+)
+
+test('a handler in an outage holds up neither a condition nor its timeout, through a crash at every commit', () =>
   testWorkflow(
     async ({ althing, now, sleep }) => {
       const backAtMs = now() + 3_600_000
@@ -632,4 +663,45 @@ test('a guard in a handler is false for the messages that the old code has handl
       deploy(code(true))
     }
     expect(await runs.result(id)).toEqual([100, 90, 90])
+  }))
+
+test("after a restore, a handler's steps and compensations get the keys of their own message", () =>
+  testWorkflow(async ({ althing: { workflows, raw }, sleep }) => {
+    let used: Record<string, string[]> = {}
+    const note = (who: string, key: string) => void (used[who] ??= []).push(key)
+    const mails = workflows.open('mail', (workflow, who: string) =>
+      workflow.step('send', ({ key }) => note(who, key)),
+    )
+    const runs = workflows.open('run', async (workflow) => {
+      const pledge = async (who: string) => {
+        for (const _ of [1, 2])
+          await workflow.step('pay', ({ key }) => note(who, key), {
+            compensate: (_, { key }) => note(who, key),
+          })
+        await workflow.child('mail', mails, who)
+      }
+      workflow.onUpdate('pledge', pledge)
+      workflow.onSignal('gift', pledge)
+      await workflow.waitFor('end')
+    })
+    await runs.start(null, { id }).then(() => sleep('1m'))
+    const range = prefixRange(transactionsPrefix)
+    const backup = (await raw.range(range)).kvs.map(({ key, value }) => ({ op: 'put', key, value }) as const)
+    const restoreAndSend = async (...names: string[]) => {
+      used = {}
+      await raw.txn({ then: [{ op: 'delete', ...range }] })
+      await raw.txn({ then: backup })
+      for (const who of names)
+        await (who === 'bob' ? runs.update(id, 'pledge', who, { key: who }) : runs.signal(id, 'gift', who))
+      await sleep('1m').then(() => runs.cancel(id))
+      await sleep('1m')
+      return used
+    }
+    const before = await restoreAndSend('bob', 'ada')
+    const after = await restoreAndSend('eve', 'joe', 'bob')
+    expect(after['bob']).toEqual(before['bob'])
+    expect(new Set([before, after].flatMap((each) => Object.values(each).flat())).size).toBe(4 * 5)
+    used = {}
+    await runs.restart(id).then(() => sleep('1m'))
+    expect(new Set([before, used].flatMap((each) => each['bob'] ?? [])).size).toBe(5 + 3)
   }))

@@ -83,6 +83,7 @@ function play(script: string) {
 }
 
 const open = expect.objectContaining({ state: 'open' })
+const parked = expect.objectContaining({ isParked: true })
 
 test.each<[script: string, workflow: Phase, step: string, fields?: Partial<StepRecord>]>([
   ['start', 'running', 'running', { attempts: 1, isUncertain: true }],
@@ -110,7 +111,7 @@ test.each<[script: string, workflow: Phase, step: string, fields?: Partial<StepR
   ['lose', 'running', 'dropped', { undo: undefined }],
   ['start lose', 'running', 'dropped', { undo: open }],
   ['start succeed lose', 'running', 'done', { isUnused: true }],
-  ['start lose undoLosers undoRejects', 'parked', 'undoing'],
+  ['start lose undoLosers undoRejects', 'running', 'undoing', { undo: parked }],
   ['start lose undoLosers undoRejects retry', 'running', 'undoing', { state: 'failed' }],
   ['start succeed lose undoLosers undoRejects skip', 'running', 'undone', { result: '1' }],
   ['final throw throw', 'running', 'failed', { retryAtMs: expect.any(Number) }],
@@ -128,8 +129,8 @@ test.each<[script: string, workflow: Phase, step: string, fields?: Partial<StepR
   ['mismatch skip', 'running', 'running'],
   ['start succeed cancel undo', 'compensating', 'undone'],
   ['start succeed cancel undoThrows undoThrows', 'compensating', 'undoing'],
-  ['start succeed cancel undoThrows undoThrows undoThrows', 'rollback-parked', 'undoing'],
-  ['start succeed cancel undoRejects cancel', 'rollback-parked', 'undoing'],
+  ['start succeed cancel undoThrows undoThrows undoThrows', 'compensating', 'undoing', { undo: parked }],
+  ['start succeed cancel undoRejects cancel', 'compensating', 'undoing', { undo: parked }],
   ['start succeed cancel undoRejects retry', 'compensating', 'undoing'],
   ['start succeed cancel undoRejects skip', 'compensating', 'undone', { result: '1' }],
 ])('%s: the workflow is %s, and its step %s', (script, phase, state, fields = {}) => {

@@ -94,3 +94,62 @@ test('a stored workflow with a secret seed, a raw input and marked signals goes 
     await fees.signal('1', 'add', '4')
     expect(await fees.result('1')).toEqual(['1db736be', 1, 2, 3])
   }))
+
+const storedRun = (name: string, atMs: number) => ({
+  ...{ kind: 'saga', queue: `transactions/${name}`, atMs, keepMs: 60_000, checkedFrom: 0 },
+  ...{ release: '0.3', defaults: '0.5', setting: '0.7', nonce: 'a'.repeat(32), input: 'null' },
+})
+
+test('a stored rollback repeats a parked compensation only if an older release has retried it', () =>
+  testWorkflow(async ({ althing: { transactions, raw }, now, sleep }) => {
+    const refused = { state: 'open', attempts: 1, failures: 1, error: 'no', isOverdue: true, isParked: true }
+    const retried = { state: 'open', attempts: 1, failures: 0, error: 'no', isParked: true }
+    const steps = [retried, refused, refused].map((undo, index) => ({
+      ...{ name: 'abc'[index], kind: 'step', index, order: index, atMs: now() },
+      ...{ state: 'done', attempts: 1, failures: 0, undo },
+    }))
+    const run = { ...storedRun('refunds', now()), state: 'compensating', error: 'it was cancelled', steps }
+    await raw.txn({ then: [putJson(`${keys.open}refunds/1`, run)] })
+    const undone: string[] = []
+    const refunds = transactions.open('refunds', (saga) =>
+      Promise.all(
+        ['a', 'b', 'c'].map((name) => saga.step(name, () => {}, { compensate: () => undone.push(name) })),
+      ),
+    )
+    await refunds.skip('1').then(() => sleep('1m'))
+    expect([undone, (await refunds.status('1')).parked]).toEqual([['a'], 'b: no'])
+  }))
+
+test('a stored workflow with an overtaken handler and a state that was too large goes on', () =>
+  testWorkflow(async ({ althing: { transactions, raw }, now, sleep }) => {
+    const step = { atMs: now(), attempts: 0, failures: 0 }
+    const steps = [
+      { ...step, name: 'go', kind: 'wait', index: 0, state: 'open' },
+      {
+        ...{ ...step, name: 'on signal note', kind: 'wait', index: 1, order: 0, state: 'done' },
+        ...{ handles: 'note', keyName: 'signal-1', isOvertaken: true },
+      },
+      {
+        ...step,
+        name: 'mail',
+        kind: 'step',
+        index: 2,
+        state: 'open',
+        keyName: 'mail-1f',
+        dueMs: now() + 90_000,
+      },
+    ]
+    const shared = '{ "error":"the state has 300000 bytes"}'
+    const run = { ...storedRun('notes', now()), state: 'running', shared, sharedAt: -1, steps }
+    await raw.txn({ then: [putJson(`${keys.open}notes/1`, run)] })
+    const notes = transactions.open('notes', async (saga) => {
+      const used: string[] = []
+      saga.onSignal('note', async () => used.push(await saga.step('mail', ({ key }) => key.slice(32))))
+      await saga.waitFor('go')
+      used.push(await saga.step('rent', ({ key }) => key.slice(32)))
+      return await saga.until('mailed', () => used.length === 2).then(() => used)
+    })
+    await expect(notes.state('1')).rejects.toThrow('300000 bytes')
+    await notes.signal('1', 'go').then(() => sleep('1m'))
+    expect(await notes.result('1')).toEqual(['.rent', '.mail-1f'])
+  }))

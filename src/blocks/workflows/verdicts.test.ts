@@ -286,3 +286,25 @@ test('a worker that has lost its run while it was stalled begins no further step
     await sleep(app.world, 120_000)
     expect(begun).toEqual(['other'])
   }))
+
+test.each(['a day', 'the point of no return'])(
+  'a refusal after %s advises a restart, which gives the step a new key',
+  (after) =>
+    testWorkflow(async ({ althing, sleep }) => {
+      const [captures, payouts] = [[] as string[], new Set<string>()]
+      const runs = althing.workflows.open('campaign', async (workflow) => {
+        await workflow.step('capture', ({ key }) => void captures.push(key))
+        await (after === 'a day' ? workflow.sleep('milestone', '2d') : workflow.pointOfNoReturn())
+        await workflow.step('payout', ({ key }) => {
+          if (payouts.add(key).size === 1)
+            throw Object.assign(new Error('closed'), { status: 400, code: 'closed' })
+        })
+      })
+      await runs.start(null, { id: '1' }).then(() => sleep('49h'))
+      await runs.retry('1').then(() => sleep('1h'))
+      expect((await runs.status('1')).parked).toMatch(/^payout: .*Retries keep the idempotency key.*restart/)
+      await runs.restart('1', { step: 'payout' })
+      await runs.result('1')
+      expect([captures.length, payouts.size]).toEqual([1, 2])
+    }),
+)

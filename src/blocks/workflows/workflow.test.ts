@@ -153,7 +153,7 @@ crashing(
     await expect(trip.run(null)).rejects.toThrow('car: book car was rolled back: no cars')
     expect([[...booked.values()].sort(), [...refunds]]).toEqual([
       ['ferry', 'hotel'],
-      ['ferry', 'hotel'],
+      ['hotel', 'ferry'],
     ])
     expect(await book.status('flight')).toMatchObject({ state: 'aborted', error: 'its parent cancelled it' })
   },

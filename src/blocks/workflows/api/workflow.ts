@@ -39,7 +39,7 @@ import {
   type RunRecord,
   unknownRun,
 } from '../model/run-record.ts'
-import { maxValueBytes, valueIn } from '../model/values.ts'
+import { maxValueBytes, stateErrorIn, valueIn } from '../model/values.ts'
 import { firstWake, generatedId, newRecord, type WorkflowForm } from '../commits/run-start.ts'
 import { type WorkflowStatus, statusOf } from '../model/workflow-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.ts'
@@ -436,10 +436,13 @@ export class Workflow<Input = unknown, Result = unknown> {
   /**
    * Returns the value that the workflow last passed to `setState`. This needs no worker, and also works after the
    * workflow ends.
+   * @throws `too-large` if that value has over 256 KiB as JSON.
    */
   async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
     options = callOptions(options)
     const { record } = await this.#withRun(id, options, (path) => this.#parts.runs.head(path, options))
+    const error = stateErrorIn(record.output.state)
+    if (error !== undefined) throw refusal('too-large', `cannot read ${this.name} ${id}: ${error}`)
     return valueIn(record.output.state) as State | undefined
   }
 

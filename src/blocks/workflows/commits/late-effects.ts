@@ -47,5 +47,6 @@ export async function listLateEffects(
       !unresolved.some(({ reason }) => reason === effects[0]?.reason)
     return isNeeded ? { effects: { unresolved: [...unresolved, ...effects] } } : undefined
   })
-  if (isListed) warnOfUnresolved(parts.world, path, effects)
+  // A parent may have thousands of children, and its termination has logged a warning.
+  if (isListed && record.status.reason !== 'parent-terminated') warnOfUnresolved(parts.world, path, effects)
 }

@@ -30,6 +30,7 @@ import {
 } from '../model/after-failure.ts'
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import { jsonText } from '../model/json-text.ts'
+import { awaitsOperator } from '../model/parked-work.ts'
 import { type Attempts, isCommit, isWorkflow, placeOf, type StepRecord } from '../model/run-record.ts'
 import { wasDeclined } from '../model/unresolved.ts'
 import { payloadBytesMax } from '../model/values.ts'
@@ -71,13 +72,19 @@ export class Activity {
     this.isCompensation = work !== step
   }
 
-  /** Resolves once the work has its outcome. A step can lose a race at any `await`, and is then no longer open. */
-  async run(): Promise<void> {
+  /**
+   * Resolves once the work has its outcome, or is a compensation that awaits an operator. A step can lose a race at any
+   * `await`, and is then no longer open. `onBackoff` is called before each wait for a retry.
+   */
+  async run(onBackoff?: () => void): Promise<void> {
     const { journal, scheduler, task } = this.#deps
     const { lifecycle, record, world } = journal
     const { step, work } = this
-    while (this.#isOpen()) {
-      if (work.dueMs !== undefined && work.dueMs > world.clock.wallMs()) await this.#backOff(work.dueMs)
+    while (this.#isOpen() && !awaitsOperator(work)) {
+      if (work.dueMs !== undefined && work.dueMs > world.clock.wallMs()) {
+        onBackoff?.()
+        await this.#backOff(work.dueMs)
+      }
       if (!this.#isOpen()) return
       if (!this.#mayStart() || task.yieldIfNeeded() || task.yieldIfOutOfTime(this)) await scheduler.halt()
 

@@ -59,6 +59,8 @@ export interface CallState {
   call?: Call
   /** The handler of a signal or update that has made the call, if one has. */
   owner?: HandlerRun | undefined
+  /** For a handler's step or child: see `StepRecord`. */
+  keyName?: string
   /** True if the call differs from the history. Its promise then never settles. */
   isMismatch?: boolean
   /** True once all the races that it had joined are decided. Unless it has won one, it is cancelled. */
@@ -154,7 +156,9 @@ export class Calls {
     // A resume has reopened this step. Later outcomes wait for it, so the function takes the same course as before.
     if (recorded?.state === 'open' && recorded.order !== undefined) scheduler.reserve(recorded.order)
     if (needsWork)
-      replay.hold(stepName, () => this.#begin(state, { drawn, sent, ...origin }, original?.step?.atMs))
+      replay.hold(stepName, () =>
+        this.#begin(state, { drawn, sent, keyName: state.keyName, ...origin }, original?.step?.atMs),
+      )
     else outcomes.deliver(state, recorded, 'replayed')
     return state
   }

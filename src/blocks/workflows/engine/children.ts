@@ -128,10 +128,11 @@ export class Children {
   }
 
   /** Waits for a cancelled child. If it has completed after all, the step gets its result. */
-  async end(step: StepRecord): Promise<void> {
+  async end(step: StepRecord, onWait?: () => void): Promise<void> {
     const { lifecycle } = this.#deps.journal
     const { child } = step
     if (child === undefined || child.state === 'ended') return
+    onWait?.()
     await new Promise<void>((resolve) => {
       this.#deps.signals.wait(child.mail, ({ value = '', error }) => {
         lifecycle.moveChild(step, { state: 'ended' })

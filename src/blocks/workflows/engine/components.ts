@@ -95,7 +95,7 @@ export function createComponents(
   })
   const awaited = new AwaitedCalls(outcomes)
   const facts = new FactCheck({ journal, replay })
-  const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts, facts })
+  const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts, facts, failures })
   const errors = new FunctionErrors({ journal, replay, outcomes, pass, task, turns, state, failures, facts })
   const handlers = new Handlers({ journal, scheduler, replay, outcomes, hold, task, errors })
   const signalDeps = { journal, definition, scheduler, attempts, outcomes, hold, awaited, failures, handlers }
@@ -106,7 +106,7 @@ export function createComponents(
   const newActivity: Components['newActivity'] = (step, options, work = step) =>
     new Activity(activityDeps, step, options, work)
   const undoDeps = { journal, scheduler, task, draws, children, attempts, failures, newActivity }
-  const compensations = new Compensations(undoDeps)
+  const compensations = new Compensations({ ...undoDeps, outcomes })
   const callDeps = { journal, scheduler, replay, draws, task, pass, outcomes, awaited, compensations, facts }
   const calls = new Calls({ ...callDeps, hold })
   const races = new Races({ journal, scheduler, replay, calls, compensations })

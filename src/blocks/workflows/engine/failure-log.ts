@@ -47,7 +47,7 @@ export class FailureLog {
     // If the function does not catch a failed step, the run logs that as an error.
     const mayBeCaught = work.state === 'failed' && run.isWorkflow
     const level = report === 'retrying' || mayBeCaught ? 'warn' : 'error'
-    const showsAsParked = report === 'exhausted' && work.isOverdue
+    const showsAsParked = report === 'exhausted' && work.isOverdue && !work.isParked
     const parked = showsAsParked && { hint: 'the run shows as parked, and is retried until this succeeds' }
     this.log(level, message, error, { step: step.name, attempt: work.attempts, ...hint, ...parked })
   }

@@ -1,20 +1,25 @@
-// Decides how long the rest of a workflow's function waits for a handler that is running a step or a child
+// Decides whether the rest of a workflow's function waits for a handler that is running a step or a child
 // (docs/design/workflow-engine.md#handlers-run-one-at-a-time). It only delays new outcomes. The history records the order
 // in which the function gets them, so a replay does not depend on these decisions.
 //
-// At first, everything waits. Once the handler is slow, only two things do: the outcome at which the function would end
-// without the handler's changes, and a timer that could beat a message which waits behind the handler.
+// Everything waits, however slow the handler is. Only the handler of a signal is "overtaken", once its work has stalled.
+// Two things then still wait: the outcome at which the function would end without the handler's changes, and a timer
+// that could beat a message which waits behind the handler.
 import type { StepRecord } from '../model/run-record.ts'
 import type { CallState } from './calls.ts'
 import type { Components } from './components.ts'
+import { areStalled, isInOutage } from './stalled-work.ts'
 
 type Deps = Pick<Components, 'journal' | 'scheduler' | 'task'>
 
 /** The work of a handler on one message. */
 export interface HandlerRun {
   readonly message: StepRecord
-  /** The steps and children that it has called, and whose outcomes it has not got. */
+  readonly isUpdate: boolean
+  /** Its calls whose outcomes it has not got. */
   readonly openCalls: Set<CallState>
+  /** How often it has called a step or child of each name. */
+  readonly nameUses: Map<string, number>
   hasFailed: boolean
   /** Whether further messages wait for their handlers. */
   hasQueue(): boolean
@@ -28,8 +33,8 @@ export interface FunctionProbe {
   outcomesBeforeEnd(this: void, steps: readonly StepRecord[]): Promise<number>
 }
 
-/** A handler is slow once this long has passed since it took its message. */
-const slowAfterMs = 5_000
+/** A child tells its parent only of its end. So while a handler's child holds the function up, it is polled. */
+const checkEveryMs = 30_000
 
 export class HandlerHold {
   /** The handler that is running. */
@@ -47,16 +52,25 @@ export class HandlerHold {
   /** How many outcomes have passed, now and at the start of the latest trial. */
   #passed = 0
   #passedAtTrial: number | undefined
-  #cancelAlarm: (() => void) | undefined
+  /** When the latest call of an overtaken handler ended. */
+  #overtakenUntilMs = -Infinity
+  /** Set between two checks for stalled work. */
+  #cancelNextCheck: (() => void) | undefined
 
   constructor(deps: Deps, probe: FunctionProbe) {
     this.#deps = deps
     this.#probe = probe
   }
 
-  /** False for a handler that only sleeps or waits. That holds nothing back, since it may depend on the function. */
+  /** False for a handler that only waits, since it may depend on the function. Only that of an update works in a sleep. */
   get isWorking(): boolean {
-    return this.handler !== undefined && (this.handler.hasFailed || this.handler.openCalls.size > 0)
+    const { handler } = this
+    if (handler === undefined) return false
+    const has = (kind: StepRecord['kind']): boolean =>
+      handler.openCalls.values().some(({ plan }) => plan.kind === kind)
+    return (
+      handler.hasFailed || has('step') || has('child') || (handler.isUpdate && has('sleep') && !has('wait'))
+    )
   }
 
   get isHolding(): boolean {
@@ -65,15 +79,16 @@ export class HandlerHold {
 
   /** True while the function stands still, so that its conditions must not be evaluated or time out. */
   get isPausing(): boolean {
-    return this.isHolding || (this.isWorking && !this.#isSlow)
+    return this.isHolding || (this.isWorking && !this.#isOvertaken)
   }
 
-  /** True between two handlers if the function's end has waited for a slow one. The queued messages then go first. */
+  /** True between two handlers if the function's end has waited for an overtaken one. The queued messages then go first. */
   get awaitsQueue(): boolean {
     if (!this.isHolding || this.handler !== undefined) return false
-    const { journal, task } = this.#deps
-    const slowBeforeMs = journal.world.clock.wallMs() - slowAfterMs
-    return this.#held.keys().some(({ endMs = 0 }) => endMs <= slowBeforeMs) && task.mayContinue()
+    return (
+      this.#held.keys().some(({ endMs = 0 }) => endMs <= this.#overtakenUntilMs) &&
+      this.#deps.task.mayContinue()
+    )
   }
 
   /** A timer that comes due, or the function's end, must know whether further messages have come in time. */
@@ -83,6 +98,7 @@ export class HandlerHold {
 
   /** Returns true if this outcome has to wait. `queueAgain` is then called once it may go on. */
   keeps({ owner }: CallState, step: StepRecord, queueAgain: () => void): boolean {
+    if (owner?.message.isOvertaken) this.#overtakenUntilMs = Math.max(this.#overtakenUntilMs, step.endMs ?? 0)
     // Nothing awaits a cleanup's step, so it need not wait.
     const isOtherBranch = owner !== this.handler && step.role !== 'cleanup'
     const isKept = !this.#cleared.delete(step) && step.order === undefined && isOtherBranch && this.isWorking
@@ -120,9 +136,9 @@ export class HandlerHold {
 
   /** Lets the outcomes or timers go on that no longer have to wait. Returns whether there were any. */
   release(): boolean {
-    this.#updateAlarm()
+    this.#watchForStall()
     if (!this.awaitsQueue && this.releaseOutcomes()) return true
-    const needsTrial = this.isHolding && this.#passedAtTrial !== this.#passed && this.#isSlow
+    const needsTrial = this.isHolding && this.#passedAtTrial !== this.#passed && this.#isOvertaken
     if (needsTrial) void this.#deps.scheduler.track(this.#releaseUntilEnd())
     if (this.#postponed.size === 0) return false
     const timers = [...this.#postponed].filter(([call]) => !this.#mustPostpone(call))
@@ -140,37 +156,51 @@ export class HandlerHold {
     return true
   }
 
-  /** When the working handler is slow. It never is in a dry replay or a stopped run, or once it has thrown. */
-  get #slowAtMs(): number {
+  /** No handler is overtaken in a dry replay or a stopped run, or once it has thrown. */
+  get #mayOvertake(): boolean {
     const { handler } = this
-    const maySlow = handler?.hasFailed === false && this.isWorking && this.#deps.task.mayContinue()
-    return maySlow ? handler.message.atMs + slowAfterMs : Infinity
+    return (
+      handler?.hasFailed === false && !handler.isUpdate && this.isWorking && this.#deps.task.mayContinue()
+    )
   }
 
-  get #isSlow(): boolean {
-    return this.#deps.journal.world.clock.wallMs() >= this.#slowAtMs
+  get #isOvertaken(): boolean {
+    return this.handler?.message.isOvertaken === true && this.#mayOvertake
   }
 
   /** A timer must not beat a message that came in time: one that waits for its handler, or may yet fulfil a condition. */
   #mustPostpone({ owner, step }: CallState): boolean {
     if (owner === this.handler || !this.isWorking) return false
     const hasQueue = this.handler?.hasQueue() === true
-    if (this.#isSlow) return this.isHolding || (hasQueue && this.#probe.awaitsMessage())
+    if (this.#isOvertaken) return this.isHolding || (hasQueue && this.#probe.awaitsMessage())
     return hasQueue || step?.role === 'condition'
   }
 
-  /** Wakes the run when the handler becomes slow, if anything waits for that. */
-  #updateAlarm(): void {
+  /** Marks the handler as overtaken if something waits for it, and all its steps and children have stalled. */
+  #watchForStall(): void {
     const { scheduler, journal } = this.#deps
-    const isAwaited =
-      this.isWorking && (this.isHolding || this.#postponed.size > 0 || this.#probe.awaitsMessage())
-    const atMs = isAwaited && !this.#isSlow ? this.#slowAtMs : Infinity
-    if (atMs < Infinity) this.#cancelAlarm ??= scheduler.wait(atMs, () => (this.#cancelAlarm = undefined))
-    else {
+    const { handler } = this
+    const mayMark = handler !== undefined && this.#mayOvertake && !this.#isOvertaken
+    const isAwaited = mayMark && (this.isHolding || this.#postponed.size > 0 || this.#probe.awaitsMessage())
+    const mayHaveStalled = ({ step }: CallState): boolean =>
+      step?.state === 'open' && (step.kind !== 'step' || isInOutage(step, journal.world))
+    if (!isAwaited || !handler.openCalls.values().every(mayHaveStalled)) {
       // A rollback makes the scheduler forget its waits.
-      if (journal.record.status.state === 'running') this.#cancelAlarm?.()
-      this.#cancelAlarm = undefined
+      if (journal.record.status.state === 'running') this.#cancelNextCheck?.()
+      this.#cancelNextCheck = undefined
+    } else if (this.#cancelNextCheck === undefined) {
+      const nextMs = journal.world.clock.wallMs() + checkEveryMs
+      this.#cancelNextCheck = scheduler.wait(nextMs, () => (this.#cancelNextCheck = undefined))
+      void scheduler.track(this.#markIfStalled(handler))
     }
+  }
+
+  async #markIfStalled({ message, openCalls }: HandlerRun): Promise<void> {
+    const { journal } = this.#deps
+    const steps = [...openCalls].flatMap(({ step }) => step ?? [])
+    const isStalled = await journal.throughOutage(() => areStalled(journal.parts, steps))
+    if (isStalled && steps.every(({ state }) => state === 'open'))
+      journal.lifecycle.noteStep(message, { isOvertaken: true })
   }
 
   async #releaseUntilEnd(): Promise<void> {

@@ -3,7 +3,7 @@
 import { checkedName } from '../../../core/block/names.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
 import type { StepRecord } from '../model/run-record.ts'
-import type { StoredSignal } from '../storage/run-store.ts'
+import type { InboxEntry, StoredSignal } from '../storage/run-store.ts'
 import type { Components } from './components.ts'
 import type { HandlerHold, HandlerRun } from './handler-hold.ts'
 import { maxSteps, tooManySteps } from './replay.ts'
@@ -70,16 +70,17 @@ export class Handlers {
   }
 
   /** The waiter that takes this entry of the inbox, if a handler can do so now. */
-  waiterFor({ signal = '' }: StoredSignal): Waiter | undefined {
+  waiterFor([id, { signal = '' }]: InboxEntry): Waiter | undefined {
     const { journal, replay, outcomes, task, errors } = this.#deps
     const handler = this.#bySignal.get(signal)
     if (handler === undefined || !this.isListening || task.yieldIfNeeded()) return undefined
     if (journal.record.steps.length >= maxSteps) {
-      errors.handle(tooManySteps())
+      errors.handle(tooManySteps(journal.record))
       return undefined
     }
     const onSignal = ({ value = '', sentId }: StoredSignal): void => {
-      const step = journal.lifecycle.schedule(replay.reach(stepNameFor(signal)), 'wait', { handles: signal })
+      const traits = { handles: signal, keyName: sentId === undefined && id !== '' ? id : undefined }
+      const step = journal.lifecycle.schedule(replay.reach(stepNameFor(signal)), 'wait', traits)
       journal.lifecycle.noteStep(step, { sentId })
       journal.lifecycle.complete(step, value)
       this.#queue(step, 'new')
@@ -113,7 +114,15 @@ export class Handlers {
     const { journal, scheduler, outcomes, hold, errors } = this.#deps
     const hasQueue = (): boolean =>
       [...journal.inbox].some(([, { signal = '' }]) => this.#bySignal.has(signal))
-    const run: HandlerRun = { message: step, openCalls: new Set(), hasFailed: false, hasQueue }
+    const isUpdate = step.handles?.startsWith(updatePrefix) === true
+    const run: HandlerRun = {
+      message: step,
+      isUpdate,
+      openCalls: new Set(),
+      nameUses: new Map(),
+      hasFailed: false,
+      hasQueue,
+    }
     hold.handler = run
     outcomes.beginHandler(run, source)
     try {

@@ -1,5 +1,6 @@
 // Gives a workflow's function the outcomes of its calls: a step's result, or its failure as an error. It records the
 // order in which the function gets them, which every replay must repeat.
+import { digestOf } from '../../../core/block/digest.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
@@ -16,6 +17,8 @@ type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'draws' | 'hol
 
 const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of workflow.race'
 
+const messageDigestChars = 20
+
 type Source = 'new' | 'replayed'
 
 export class Outcomes {
@@ -27,6 +30,8 @@ export class Outcomes {
   hasAdvanced = false
   /** The `order` of the function's last outcome, plus 1. It anchors a state that the function publishes now. */
   position = 0
+  /** The highest `position` so far. After a resume, a repeated step may come before kept ones with a lower order. */
+  maxPosition = 0
   /** False if an earlier pass has also got the function's last outcome. */
   isFirstDelivery = false
   /** True once the replay has reached the anchor of the stored state. */
@@ -70,10 +75,20 @@ export class Outcomes {
     this.lastMessage = undefined
   }
 
-  /** If a handler is making this call, it becomes that handler's. */
+  /**
+   * If a handler is making this call, it becomes that handler's. Its keys then derive from the message, since a restored
+   * run may get other messages in the same positions.
+   */
   assignOwner(call: CallState): void {
-    call.owner = this.#owner
-    if (call.plan.kind === 'step' || call.plan.kind === 'child') call.owner?.openCalls.add(call)
+    const { givenName, plan } = call
+    const owner = (call.owner = this.#owner)
+    owner?.openCalls.add(call)
+    if (owner === undefined || plan.kind === 'sleep' || plan.kind === 'wait' || plan.traits?.isInternal)
+      return
+    const { sentId, keyName, name } = owner.message
+    const uses = (owner.nameUses.get(givenName) ?? 0) + 1
+    owner.nameUses.set(givenName, uses)
+    call.keyName = `${givenName}-${digestOf([sentId ?? keyName ?? name, uses]).slice(0, messageDigestChars)}`
   }
 
   /** Call it in the turn in which a handler gets its message. */
@@ -128,6 +143,7 @@ export class Outcomes {
     }
     if (step.order === undefined) lifecycle.noteStep(step, { order: this.#nextOrder++ })
     this.position = (step.order ?? 0) + 1
+    this.maxPosition = Math.max(this.maxPosition, this.position)
     this.hasPassedAnchor ||= !isFirstDelivery && this.position === this.#anchor
     this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
     this.hasAdvanced ||= isNew

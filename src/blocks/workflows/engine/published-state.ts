@@ -4,12 +4,15 @@ import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { changesOf, type FactChange, publishedState } from '../model/facts.ts'
 import { inputText } from '../model/json-text.ts'
 import { stateAnchorOf, unanchored } from '../model/run-record.ts'
-import { maxValueBytes } from '../model/values.ts'
+import { stateErrorIn, storableState } from '../model/values.ts'
 import type { Components } from './components.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkedTags, maxTags, startTagsOf } from '../model/run-tags.ts'
 
-type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'attempts' | 'facts'>
+type Deps = Pick<
+  Components,
+  'journal' | 'scheduler' | 'replay' | 'outcomes' | 'attempts' | 'facts' | 'failures'
+>
 
 export class PublishedState {
   readonly #deps: Deps
@@ -33,7 +36,7 @@ export class PublishedState {
     const { lifecycle, record, dialect } = journal
     // A run with a dialect of its own only warns of a lossy value, since its history may have passed such a state.
     if (dialect === undefined) checkLoss('state', value)
-    const state = inputText('state', value, maxValueBytes, dialect)
+    const state = storableState(inputText('state', value, Infinity, dialect))
     if (outcomes.hasPassedAnchor) this.#compare(state)
     if (!this.#isReplaying) lifecycle.note({ output: { isStateFromStep: attempts.size > 0 || undefined } })
     else if (record.output.isStateFromStep === true) return
@@ -60,7 +63,10 @@ export class PublishedState {
   /** Writes the latest values to the record, unless the replay has yet to catch up. */
   publish(): void {
     if ((this.#latest ?? this.#tags) === undefined || this.#isReplaying) return
-    const { lifecycle } = this.#deps.journal
+    const { lifecycle, record } = this.#deps.journal
+    const error = stateErrorIn(this.#latest?.state)
+    if (error !== undefined && stateErrorIn(record.output.state) === undefined)
+      this.#deps.failures.log('warn', 'a workflow goes on, but its state is too large to be read', error)
     if (this.#latest !== undefined) lifecycle.publish(this.#latest.state, this.#latest.at)
     if (this.#tags !== undefined) lifecycle.setTags(this.#tags)
   }
@@ -91,7 +97,9 @@ export class PublishedState {
     const stored = this.#unconfirmed
     if (stored === undefined) return
     const nowMs = this.#deps.journal.world.clock.wallMs()
-    this.#changes = state === stored ? [] : changesOf(publishedState, stored, state, nowMs)
+    // Nobody has read a state that is too large, so it is no fact.
+    const isComparable = state !== stored && (stateErrorIn(stored) ?? stateErrorIn(state)) === undefined
+    this.#changes = !isComparable ? [] : changesOf(publishedState, stored, state, nowMs)
     if (this.#changes.length === 0) this.#confirm()
   }
 

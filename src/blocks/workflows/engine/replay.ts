@@ -4,7 +4,7 @@
 import { captureContext } from '../../../core/base/async-context.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import { expectedRange, type RunRecord, type StepRecord } from '../model/run-record.ts'
+import { expectedRange, type RunRecord, sizeAdvice, type StepRecord } from '../model/run-record.ts'
 import type { Journal } from './journal.ts'
 import type { Bug } from '../model/run-status.ts'
 
@@ -17,11 +17,8 @@ export const pointOfNoReturn = 'pointOfNoReturn'
 const maxPatches = 100
 const maxGapNames = 10
 
-export function tooManySteps(): Error {
-  return refusal(
-    'too-large',
-    `a workflow may have at most ${maxSteps} steps; use continueAsNew or child workflows`,
-  )
+export function tooManySteps(record: RunRecord): Error {
+  return refusal('too-large', `a workflow may have at most ${maxSteps} steps; ${sizeAdvice(record)}`)
 }
 
 export function nestedCall(name: string, within: readonly string[]): string {
@@ -132,7 +129,7 @@ export class Replay {
   /** Counts a call, and returns its step name: `name`, then `name#2` and so on. Throws at the limit of steps. */
   reach(name: string): string {
     const { stepName, uses } = this.#nextUse(name)
-    if (this.#reached.size === maxSteps) throw tooManySteps()
+    if (this.#reached.size === maxSteps) throw tooManySteps(this.#run.record)
     this.#nameUses.set(name, uses)
     this.#reached.add(stepName)
     return stepName

@@ -151,7 +151,7 @@ export class SignalWaits {
       }
       const isForHandler = awaitsQueue && entry.signal !== undefined
       const wait = isDropped || isForHandler ? undefined : this.#waiterFor(topic, entry)
-      const waiter = isDropped ? undefined : (wait ?? handlers.waiterFor(entry))
+      const waiter = isDropped ? undefined : (wait ?? handlers.waiterFor([id, entry]))
       if (waiter === 'again' || waiter === 'wait') return waiter
       const mayBeAwaitedLater = !isDropped && (entry.signal !== undefined || this.#expectedEnds.has(id))
       if (!waiter && mayBeAwaitedLater) continue

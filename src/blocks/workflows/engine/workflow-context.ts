@@ -303,8 +303,8 @@ export interface WorkflowContext<NextInput = unknown> {
   ): Promise<Update<Value, Reply>>
   /**
    * Handles every signal with this name, whatever the function is doing. Handlers run one at a time, in order of
-   * arrival, and may call steps. The function waits up to 5 seconds for those, and then goes on beside the handler.
-   * An error counts as the function's.
+   * arrival, and may call steps. The function waits for those, however slow they are. But it goes on beside a step that
+   * keeps failing. An error counts as the function's.
    *
    * @example
    * ```ts
@@ -319,6 +319,7 @@ export interface WorkflowContext<NextInput = unknown> {
   /**
    * Handles every update with this name, like {@link onSignal}. The sender gets the handler's result. It gets an error
    * instead if the handler throws `reject(error)`, passes on a step's failure, or throws before its first call.
+   * The function waits for the handler's steps, sleeps and children, even through an outage.
    *
    * @example
    * ```ts
@@ -408,7 +409,10 @@ export interface WorkflowContext<NextInput = unknown> {
    * history, as in a loop's next round. So keep the result if two places depend on it.
    */
   patched(name: string): boolean
-  /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. A replay that computes another parks the run. */
+  /**
+   * Publishes JSON, which others read with `state(id)`. Above 256 KiB the run goes on, but they get `too-large`.
+   * A replay that computes another state parks the run.
+   */
   setState(value: unknown): void
   /** Replaces the tags of an earlier call, for `search`. Those of the run's start stay. A run has at most 10 in all. */
   setTags(tags: readonly string[]): void

@@ -12,10 +12,12 @@ import {
   type Child,
   expectedRange,
   isWorkflow,
+  keySuffixOf,
   type ResumeChoices,
   type RunEnd,
   type RunRecord,
   type RunUpdate,
+  sizeAdvice,
   stepNonceOf,
   type StepRecord,
   unanchored,
@@ -67,6 +69,7 @@ type StepNotes =
   | 'isUnused'
   | 'isDeclined'
   | 'isHandled'
+  | 'isOvertaken'
   | 'sentId'
   | 'sent'
   | 'lateSignal'
@@ -84,12 +87,13 @@ export type StepTraits = Pick<
   | 'within'
   | 'isLate'
   | 'handles'
+  | 'keyName'
   | 'role'
   | 'sent'
 >
 
 const maxResultsBytes = 32 * 1024 * 1024
-const resultsTooLarge = `the step results of one run may total at most ${maxResultsBytes} bytes; use continueAsNew or child workflows`
+const resultsTooLarge = `the step results of one run may total at most ${maxResultsBytes} bytes`
 const maxTries = 5
 const maxAccepted = 100
 /** The most steps that one repair reopens, since its changes must fit into one commit. */
@@ -113,6 +117,7 @@ export function resetFailures(step: StepRecord): void {
         dueMs: undefined,
         refusedSinceMs: undefined,
         isOverdue: undefined,
+        isParked: undefined,
         retryAtMs: undefined,
       })
 }
@@ -293,7 +298,7 @@ export class Lifecycle {
     const index = this.#record.steps.length
     // After a resume, keys derive from the first nonce, since a first step may have run without a stored start.
     const nonce = this.#record.repair.resumed?.nonce ?? this.#record.identity.keyNonce
-    const key = nonce && `${nonce}.${encodeURIComponent(name)}`
+    const key = nonce && nonce + keySuffixOf({ name, keyName: traits.keyName })
     return this.#history.add({ name, kind, index, atMs, key, ...noAttempts(), queue, ...traits })
   }
 
@@ -336,6 +341,7 @@ export class Lifecycle {
       record.identity = { ...record.identity, stepNonce, nonce: `undo-${stepNonce}` }
     }
     work.attempts += 1
+    work.isParked &&= undefined
     this.#change(step, { unended: (work.unended ?? 0) + 1, dueMs: undefined }, work)
     return () => {
       this.#change(step, {
@@ -387,7 +393,10 @@ export class Lifecycle {
     if (decision.isOverdue) work.isOverdue = true
     if (decision.isExhausted) this.#record.repair = { ...this.#record.repair, hasExhaustedStep: true }
     if (action === 'retry' || action === 'retry-slowly') work.dueMs = retryAtMs
-    if (action === 'park') this.park(error, step)
+    // Other compensations may still go on, so `Compensations` parks the run once none can.
+    const parksAlone = action === 'park' && work !== step && isWorkflow(this.#record)
+    if (parksAlone) this.#change(step, { isOverdue: true, isParked: true }, work)
+    else if (action === 'park') this.park(error, step)
     if (action !== 'fail' && action !== 'fail-if-caught') return
     if (decision.isCertain) step.isUncertain = false
     if (decision.hadNoEffect) step.undo = undefined
@@ -405,7 +414,10 @@ export class Lifecycle {
     const bytes = Buffer.byteLength(result ?? '')
     const isOverfull = bytes > 0 && this.#history.resultBytes + bytes > maxResultsBytes
     const parks = isOverfull && state === 'running' && parked === undefined
-    if (parks) this.#setTrouble({ parked: { text: resultsTooLarge, isOverfull: true } })
+    if (parks)
+      this.#setTrouble({
+        parked: { text: `${resultsTooLarge}; ${sizeAdvice(this.#record)}`, isOverfull: true },
+      })
     this.#history.resultBytes += bytes
     this.#change(step, { state: 'done', unended: undefined, progress: undefined, dueMs: undefined }, work)
     if (work === step) this.#change(step, { result, endMs: this.#nowMs, isUncertain: undefined })
@@ -589,8 +601,7 @@ export class Lifecycle {
     const record = this.#record
     this.#change(step, { state: 'open', endMs: undefined, cause: undefined })
     // A SQL step needs a new key, since its failure has fenced off the old one in the application's database.
-    if (step.isSql === true)
-      step.key = `${stepNonceOf(record)}-${step.attempts}.${encodeURIComponent(step.name)}`
+    if (step.isSql === true) step.key = `${stepNonceOf(record)}-${step.attempts}${keySuffixOf(step)}`
     // A step that has decided a race keeps its position, so that a replay delivers it before the losers.
     const stepOrder = step.order
     const hasLosers =

@@ -8,7 +8,7 @@ type RunSteps = { readonly status: Pick<RunStatus, 'state'>; readonly steps: rea
 /** The step that holds the run up. It is open, or its failure has ended the function past the point of no return. */
 export function parkedStep(record: RunRecord): StepRecord | undefined {
   const { state, parked } = record.status
-  if (parked === undefined) return overdueStep(record)
+  if (parked === undefined) return overdueSteps(record)[0]
   return parkedCandidates(state, record.steps).find(({ name }) => name === parked.step)
 }
 
@@ -20,7 +20,7 @@ export function parkedCandidates(state: RunStatus['state'], steps: readonly Step
 /** Why an operator should look at the run. Only `status.parked` also stops the run. */
 export function parkedReason(record: RunRecord): string | undefined {
   const reason = record.status.parked?.text ?? suspendingBug(record.status)?.text
-  const step = reason === undefined ? overdueStep(record) : undefined
+  const step = reason === undefined ? overdueSteps(record)[0] : undefined
   return step === undefined ? reason : `${step.name}: ${dueWork(record, step)?.error}`
 }
 
@@ -30,12 +30,21 @@ export function suspendingBug({ state, bug }: RunStatus): Bug | undefined {
   return state === 'running' || stopsRollback ? bug : undefined
 }
 
-function overdueStep(record: RunRecord): StepRecord | undefined {
+/** Whether this compensation has stopped for good. An older release that retries it changes only the other fields. */
+export function awaitsOperator(undo: Attempts | undefined): boolean {
+  return (
+    undo?.state === 'open' && undo.isParked === true && undo.isOverdue === true && undo.dueMs === undefined
+  )
+}
+
+/** The steps with overdue work, in the order in which the run has come to them. */
+export function overdueSteps(record: RunRecord): StepRecord[] {
   const isOverdue = (work?: Attempts): boolean => work?.isOverdue === true && work.state === 'open'
-  if (hasEnded(record)) return undefined
-  return record.steps.find(
+  if (hasEnded(record)) return []
+  const steps = record.steps.filter(
     (step) => (isOverdue(step) || isOverdue(step.undo)) && isOverdue(dueWork(record, step)),
   )
+  return record.status.state === 'running' ? steps : steps.reverse()
 }
 
 /** The step, or its compensation if the run is rolling back or is undoing the losers of a race. */

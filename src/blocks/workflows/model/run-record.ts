@@ -77,6 +77,8 @@ export interface Attempts extends Overruns {
   uncounted?: number
   /** Set after many failures of work that has no limit or must succeed. Retries slow down; the run shows as parked. */
   isOverdue?: true | undefined
+  /** Set with `isOverdue` for a compensation that only an operator may retry. Read it with `awaitsOperator`. */
+  isParked?: true | undefined
   /** When a resilience policy first refused one of its calls. */
   refusedSinceMs?: number
   /** How many values the workflow had drawn when it got this outcome. Present only if a step may have drawn some. */
@@ -176,6 +178,13 @@ export interface StepRecord extends Attempts {
   readonly handles?: string | undefined
   /** True once that handler has finished. */
   isHandled?: true | undefined
+  /** True once the function no longer waits for that handler, because its work has stalled. */
+  isOvertaken?: true | undefined
+  /**
+   * For a handler's step: what its idempotency keys have in place of `name`, which counts the calls of all messages.
+   * For a message without a `sentId`: its id in the inbox, from which its steps derive that.
+   */
+  readonly keyName?: string | undefined
   /** For a wait that has taken a message with a key: the id of that key's receipt. */
   sentId?: string | undefined
   /** `condition` marks the wait of `workflow.until`, and `cleanup` the step of `workflow.defer`. */
@@ -531,11 +540,24 @@ export function derivedIdentity(nonce: string, source: string): Pick<Identity, '
   return { nonce, seed: `${nonce}-${digestOf(['seed', source, nonce]).slice(0, nonce.length)}` }
 }
 
+/** What follows the nonce in a step's idempotency keys. */
+export function keySuffixOf({ name, keyName = name }: Pick<StepRecord, 'name' | 'keyName'>): string {
+  return `.${encodeURIComponent(keyName)}`
+}
+
 /** The idempotency key of a step or its compensation. Actors recognise this shape, and remember such keys for a day. */
 export function stepKeyOf(record: RunRecord, step: StepRecord, isUndo = false): string {
-  const suffix = `.${encodeURIComponent(step.name)}`
+  const suffix = keySuffixOf(step)
   if (isUndo && record.identity.stepNonce !== undefined) return record.identity.nonce + suffix
   return step.key ?? stepNonceOf(record) + suffix
+}
+
+/** What to do about a run that has outgrown a limit. */
+export function sizeAdvice({ steps }: RunRecord): string {
+  const children = steps.filter(({ kind }) => kind === 'child').length
+  return 2 * children > steps.length
+    ? 'each child counts, so group them: start one child for each batch, and let it start the children of that batch'
+    : 'use continueAsNew or child workflows'
 }
 
 /** `replay.expected`, unless a repeated step has failed again. The function may then take another course. */

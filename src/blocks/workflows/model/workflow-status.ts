@@ -10,7 +10,8 @@ import {
 } from './run-record.ts'
 import { unresolvedOf } from './unresolved.ts'
 import type { runStates } from './run-status.ts'
-import { parkedReason, parkedStep } from './parked-work.ts'
+import { judgeFailure } from '../../../core/retries/judge-failure.ts'
+import { overdueSteps, parkedReason, parkedStep } from './parked-work.ts'
 
 export const stepStates = [
   'running',
@@ -24,6 +25,9 @@ export const stepStates = [
   'deferred',
 ] as const
 const openStates: readonly string[] = ['running', 'retrying', 'waiting', 'undoing']
+const maxNamedSteps = 5
+const keptKeyAdvice =
+  '. Retries keep the idempotency key, so the service may repeat a stored refusal. If the step had no effect, restart from it to get a new key. That repeats all later steps too, so do a dry run first'
 export const runActions = ['cancel', 'retry', 'skip', 'accept'] as const
 
 /** A run is in exactly one of these. The SQL view `workflow_runs` has the same. */
@@ -119,7 +123,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
   const { kind, tags, origin, timing } = record
   const { state, endMs, error, bug } = record.status
   const { turn, job, priority } = record.dispatch
-  const parked = parkedReason(record)
+  const parked = parkedReason(record)?.concat(parkedDetail(record))
   const { name, id } = placeOf(path)
   const isForward = state === 'running' || state === 'completed'
   const steps = record.steps.map((step) => stepStatus(step, record))
@@ -157,6 +161,24 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     openSteps: steps.filter((step) => openStates.includes(step.state)).map((step) => step.name),
     actions: runActions.filter((action) => isSafe[action]),
   }
+}
+
+/** What an operator should know besides the error: the other stuck compensations, or how to get past a refusal. */
+function parkedDetail(record: RunRecord): string {
+  const { state, isFinal, bug } = record.status
+  const step = parkedStep(record)
+  if (step === undefined || bug !== undefined) return ''
+  if (state !== 'running') {
+    const others = overdueSteps(record).filter((other) => other !== step)
+    const names = others.slice(0, maxNamedSteps).map(({ name }) => `"${name}"`)
+    const more = others.length > maxNamedSteps ? ` and ${others.length - maxNamedSteps} more` : ''
+    return others.length === 0 ? '' : `. Also stuck: ${names.join(', ')}${more}`
+  }
+  if (step.kind !== 'step' || step.isSql === true || step.isUnused === true) return ''
+  // A step that is retried although it has failed has lost its `cause`.
+  const isRetriedRefusal = isFinal !== true && step.retryAtMs !== undefined
+  const isFinalRefusal = step.state === 'failed' && judgeFailure(step.cause).status !== undefined
+  return isRetriedRefusal || (isFinalRefusal && step.retryAtMs === undefined) ? keptKeyAdvice : ''
 }
 
 export function runStateOf(record: RunRecord): WorkflowState {

@@ -15,6 +15,7 @@ import {
   type Child,
   endedRecord,
   hasEnded,
+  logFieldsOf,
   mayBeCancelled,
   type ResumeChoices,
   type RunRecord,
@@ -28,6 +29,15 @@ import { type CancelReason, isOwnText, terminationTexts } from '../model/run-sta
 
 /** Whether the action changed anything, or `undefined` if there is no such run. */
 type Outcome = Promise<boolean | undefined>
+
+/** What the runs that one call of `terminate` ends have in common. */
+interface Termination {
+  readonly options: CallOptions | undefined
+  unresolvedChildren: number
+}
+
+const childrenWarning =
+  'the children of a terminated workflow have effects that may need a manual check; search for the state unresolved'
 
 /** After this many lost races, the run's task is interrupted. Its steps may end faster than we can read and write. */
 const conflictsBeforeStop = 3
@@ -134,14 +144,31 @@ export async function skip(
   )
 }
 
-/** Ends a run and its children at once, without compensation. With `mail`, only if it is the child with that id. */
+/** Ends a run and its children at once, without compensation. One warning covers the effects of all descendants. */
 export async function terminate(
   parts: RunParts,
   path: string,
   reason: string,
   options?: CallOptions,
+): Outcome {
+  const termination = { options, unresolvedChildren: 0 }
+  try {
+    return await terminateRun(parts, path, reason, termination)
+  } finally {
+    const { unresolvedChildren: children } = termination
+    if (children > 0) parts.world.logger.log('warn', childrenWarning, { ...logFieldsOf(path), children })
+  }
+}
+
+/** With `mail`, it ends the run only if that is the child with this id. */
+async function terminateRun(
+  parts: RunParts,
+  path: string,
+  reason: string,
+  termination: Termination,
   mail?: string,
 ): Outcome {
+  const { options } = termination
   const { runs, jobs, world } = parts
   for (;;) {
     const run = await runs.read(path, options)
@@ -149,7 +176,7 @@ export async function terminate(
     const { record } = run
     if (mail !== undefined && record.origin.parent?.mail !== mail) return false
     // An earlier call may have failed before it reached the children.
-    if (record.status.state === 'terminated') await terminateChildren(parts, record, options)
+    if (record.status.state === 'terminated') await terminateChildren(parts, record, termination)
     if (hasEnded(record)) return false
     const { owner, parent } = record.origin
     const sendsValues = owner !== undefined || (parent !== undefined && record.status.cause !== undefined)
@@ -170,10 +197,11 @@ export async function terminate(
     if (!(await runs.commit(joined(ending, tellsParent ? toParent(parts, record, end) : {}), options)))
       continue
     countWorkflow(path, endedRecord(record, end))
-    warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
+    if (mail === undefined) warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
+    else if (end.status.hasUnresolved === true) termination.unresolvedChildren += 1
     const { queue, timer, timerMs, priority } = record.dispatch
     if (timer !== undefined && timerMs !== undefined) await jobs.remove(queue, timer)
-    await terminateChildren(parts, record, options)
+    await terminateChildren(parts, record, termination)
     // Only a worker has the code, and can list the steps in its `finally` blocks.
     if (record.kind === 'saga' && record.steps.length > 0)
       await runs.commit({ wake: { queue, path, priority, id: terminatedJobPrefix + jobs.newId() } }, options)
@@ -184,11 +212,11 @@ export async function terminate(
 async function terminateChildren(
   parts: RunParts,
   { steps }: RunRecord,
-  options?: CallOptions,
+  termination: Termination,
 ): Promise<void> {
   for (const some of inChunks(runningChildren(steps), () => 1, { bytesMax: childrenAtOnce }))
     await Promise.all(
-      some.map(({ path, mail }) => terminate(parts, path, terminationTexts.byParent, options, mail)),
+      some.map(({ path, mail }) => terminateRun(parts, path, terminationTexts.byParent, termination, mail)),
     )
 }
 

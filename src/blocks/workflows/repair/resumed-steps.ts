@@ -125,6 +125,7 @@ function resumedStep(step: StepRecord, fate: Fate, nowMs: number): StepRecord {
     lock,
     token,
     role: step.role,
+    keyName: step.keyName,
     atMs: nowMs,
     ...noAttempts(),
   }
