@@ -30,12 +30,12 @@ class Scene {
   }
 }
 
-const inScene = (body: (scene: Scene, althing: Althing) => Promise<void>) =>
+const inScene = (body: (scene: Scene, althing: Althing) => Promise<void>, hasHook = true) =>
   simulate(({ store, world }) => {
     const scene = new Scene()
     const log = (level: string, message: string): void =>
       void (level === 'debug' || scene.logged.push(message))
-    const serverless = { wake: (atMs: number) => scene.wakes.push(atMs) }
+    const serverless = hasHook ? { wake: (atMs: number) => scene.wakes.push(atMs) } : {}
     scene.althing = clientOn({ store, world: { ...world, logger: { log } } }, 'althing', {
       serverless,
     }).althing
@@ -96,7 +96,7 @@ describe('work that cannot fit is not begun', () => {
       })
       let mailed = 0
       const mail = althing.queues.open('mail')
-      mail.process(() => pause(world, 100).then(() => mailed++), { concurrency: 1 })
+      mail.process(() => pause(world, 100).then(() => mailed++), { concurrency: 1, timeout: '1s' })
       for (let n = 0; n < 70; n++) await mail.add(null)
       await reports.start(undefined, { id: 'a' })
       scene.wakes.length = 0
@@ -132,6 +132,111 @@ describe('work that cannot fit is not begun', () => {
       })
       await reports.start(undefined, { id: 'a' })
       expect([await scene.drive(), scene.paid.begun]).toEqual([1, 1])
+    }))
+})
+
+describe('work of unknown length', () => {
+  test.each([true, false])('a step or job is not begun in the later half of a call (hook: %s)', (hasHook) =>
+    inScene(async (scene, althing) => {
+      const tickets = althing.queues.open('ticket')
+      tickets.process(({ signal }) => scene.pay(2_800, signal))
+      const turns = althing.workflows.open('turn', async (workflow) => {
+        await workflow.step('think', () => pause(althing.world, 7_400).then(() => void tickets.add(null)))
+        await workflow.step('ticket', ({ signal }) => scene.pay(2_800, signal))
+      })
+      await turns.start(undefined, { id: 'a' })
+      expect([await scene.drive(), scene.paid]).toEqual([2, { begun: 2, cut: 0 }])
+    }, hasHook),
+  )
+
+  test.each(['sleep', 'signal'])('nor is a first step, after a %s in a busy call', (wait) =>
+    inScene(async (scene, althing) => {
+      const turns = althing.workflows.open('turn', async (workflow) => {
+        await (wait === 'sleep' ? workflow.sleep('rest', '7s') : workflow.waitFor('go'))
+        await workflow.step('ticket', ({ signal }) => scene.pay(2_800, signal))
+      })
+      const busy = althing.queues.open('busy')
+      busy.process(async () => {
+        await pause(althing.world, 7_000)
+        if (wait === 'signal') await turns.signal('a', 'go')
+        await pause(althing.world, 1_000)
+      })
+      await turns.start(undefined, { id: 'a' })
+      await busy.add(null)
+      await scene.drive()
+      expect(scene.paid).toEqual({ begun: 1, cut: 0 })
+    }),
+  )
+
+  test('with a hook, quick attempts say nothing about the next one', () =>
+    inScene(async (scene, althing) => {
+      const tickets = althing.queues.open<number>('ticket')
+      tickets.process(({ data, signal }) => scene.pay(data, signal), { concurrency: 1 })
+      for (const ms of [...Array.from({ length: 35 }, () => 200), 2_800]) await tickets.add(ms)
+      await scene.drive()
+      expect(scene.paid).toEqual({ begun: 36, cut: 0 })
+    }))
+
+  test('without a hook, work that has proved quick uses the later half too', () =>
+    inScene(async (scene, althing) => {
+      const mail = althing.queues.open('mail')
+      mail.process(({ signal }) => scene.pay(200, signal), { concurrency: 1 })
+      for (let n = 0; n < 35; n++) await mail.add(null)
+      expect([await scene.drive(), scene.paid]).toEqual([1, { begun: 35, cut: 0 }])
+    }, false))
+})
+
+describe('work that was cut off', () => {
+  test('waits for a whole call, however many older calls come across it', () =>
+    simulate(async ({ store, world }) => {
+      const scene = new Scene()
+      const { althing } = clientOn({ store, world }, 'althing', { serverless: {} })
+      scene.althing = althing
+      const reports = althing.queues.open('report')
+      const startWorker = () => reports.process(({ signal }) => scene.pay(8_000, signal))
+      const busy = althing.queues.open('busy')
+      busy.process(() => pause(world, 5_000))
+      await reports.add(null)
+      for (let calls = 0; calls < 4; calls++) {
+        await busy.add(null)
+        const [worker] = await Promise.all([pause(world, 2_000).then(startWorker), althing.work(call)])
+        await worker.close()
+      }
+      expect(scene.paid).toEqual({ begun: 1, cut: 1 })
+      startWorker()
+      await scene.drive()
+      expect([scene.paid, await reports.deadLetters()]).toMatchObject([{ begun: 2, cut: 1 }, { length: 0 }])
+    }))
+
+  test('gets its call although other runs keep the workers busy', () =>
+    inScene(async (scene, althing) => {
+      const reports = althing.workflows.open<number>(
+        'report',
+        async (workflow, ms) => {
+          await workflow.step('read', () => pause(althing.world, 1_000))
+          await workflow.step(ms > 1_000 ? 'long' : 'short', ({ signal }) => scene.pay(ms, signal))
+        },
+        { concurrency: 2 },
+      )
+      await reports.start(8_500, { id: 'a' })
+      for (let calls = 0; calls < 4; calls++) {
+        for (let n = 0; n < 7; n++) await reports.start(500)
+        await althing.work(call)
+      }
+      expect([scene.paid.cut, (await reports.status('a')).runState]).toEqual([1, 'completed'])
+    }))
+
+  test('parallel steps begin again together, after a slow replay', () =>
+    inScene(async (scene, althing) => {
+      const reports = althing.workflows.open('report', async (workflow) => {
+        await pause(althing.world, 1_000)
+        await workflow.step('read', () => pause(althing.world, 2_000))
+        await Promise.all(
+          ['a', 'b'].map((name) => workflow.step(name, ({ signal }) => scene.pay(6_500, signal))),
+        )
+      })
+      await reports.start(undefined, { id: 'a' })
+      expect([await scene.drive(), scene.paid]).toEqual([2, { begun: 4, cut: 2 }])
     }))
 })
 
@@ -249,7 +354,7 @@ describe('work that stores progress goes on', () => {
 describe('work that waits goes on', () => {
   const waits: Record<string, (step: WithStepLife & WithWorkWait) => unknown> = {
     'a budget': (step) => step[workWait]?.()?.begin({ tokens: 1, refillMs: 0, isMidway: false }, () => {}),
-    "a provider's first byte": (step) => step[stepLife]?.().awaitReply(),
+    'a row lock': (step) => step[stepLife]?.().awaitLock(),
   }
 
   test.each(Object.keys(waits))('a step that waits ten calls for %s', (what) =>

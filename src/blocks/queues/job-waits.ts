@@ -63,7 +63,7 @@ export class JobWaits {
       sinceMs: atMs,
       mayRequeue,
       begin,
-      hasTimeLeft: () => shifts?.admits({ queue: name, overruns }) !== false,
+      hasTimeLeft: () => shifts?.admits({ queue: name, overruns, hasBegun: true }) !== false,
     }
   }
 }

@@ -36,8 +36,8 @@ export interface WorkWait {
   readonly isMidway?: boolean
   /** Stops the attempt's timeouts, and lends its slot. `onDrain` is called if the worker shuts down meanwhile. */
   begin(call: AwaitedCall, onDrain: () => void): EndWait
-  /** False if a serverless call would end before the work does. */
-  hasTimeLeft(): boolean
+  /** False if a serverless call would end before the work does. `isAtCheckpoint`: a stop now would repeat nothing. */
+  hasTimeLeft(isAtCheckpoint?: boolean): boolean
 }
 
 export interface WithWorkWait {
@@ -75,7 +75,7 @@ export function meterWait(
   { isMidway }: AwaitedCall,
 ): (() => void) | undefined {
   if (meter === undefined || !isMidway) return meter?.pause()
-  meter.awaitReply()
+  meter.block()
   return () => meter.replied()
 }
 

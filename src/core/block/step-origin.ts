@@ -30,6 +30,8 @@ export interface StepLife {
   touch(this: void): void
   /** The step has sent a request, and only waits for its provider until the next `touch`. */
   awaitReply(this: void): void
+  /** The step only waits for a lock until the next `touch`. */
+  awaitLock(this: void): void
   /** A model has sent a part of its reply. If a serverless call is too short for the rest, the step is not repeated. */
   generated(this: void): void
   /**

@@ -25,6 +25,10 @@ export interface ShiftWork extends Overruns {
   readonly queue: string
   readonly step?: string
   readonly timeoutMs?: number | undefined
+  /** True if a repeat would change nothing outside Althing. */
+  readonly isHarmless?: boolean
+  /** True if the attempt is running, and would have to start over if it were put off. */
+  readonly hasBegun?: boolean
 }
 
 /** The view that workers have of a serverless client's shifts. */
@@ -46,8 +50,8 @@ export interface Shifts {
    * one. `takenAtMs` is when the worker took it, on the monotonic clock. Default: now.
    */
   admits(work: ShiftWork, takenAtMs?: number): boolean
-  /** Call this as an attempt begins. */
-  measure(work: ShiftWork): AttemptMeter
+  /** Call this as an attempt begins, with the `takenAtMs` that it was admitted with. */
+  measure(work: ShiftWork, takenAtMs?: number): AttemptMeter
   /** Records that a commit has made work due after this delay. */
   due(delayMs: number, queue?: string): void
   /** Reports the due work to the user's `wake` hook, in the caller's async context. Never rejects. */

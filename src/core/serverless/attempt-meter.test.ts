@@ -4,7 +4,14 @@ import { AttemptMeter, type Overruns } from './attempt-meter.ts'
 /** What a step or job stores after an attempt that had a whole call, and made these progress reports. */
 function cutOff(before: Overruns, reports: readonly number[]): Overruns {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 }
-  const meter = new AttemptMeter({ clock, isWholeCall: () => true, learn() {} }, before)
+  const host = {
+    clock,
+    isWholeCall: () => true,
+    hasHadAllTime: () => true,
+    replies: { lastMs: 0 },
+    learn() {},
+  }
+  const meter = new AttemptMeter(host, before)
   for (const report of reports) meter.report(String(report))
   return meter.cutOff()
 }

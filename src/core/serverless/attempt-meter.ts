@@ -12,16 +12,20 @@ export interface Overruns {
 
 export interface MeterHost {
   readonly clock: Clock
-  /** Whether this is about all the time that a call can give, or at least this `share` of it. */
-  isWholeCall(ms: number, share?: number): boolean
+  /** Whether this is all the working time of a call, but for a little slack. */
+  isWholeCall(ms: number): boolean
+  /** Whether the attempt began as its call did, and has waited only briefly since. No call would give it more. */
+  hasHadAllTime(pausedMs: number): boolean
+  /** When a model last began to answer work of this kind in this process, on the monotonic clock. */
+  readonly replies: { lastMs: number }
   /** Notes that the attempt has run for up to this long without a checkpoint. */
   learn(ms: number, hasEnded: boolean): void
 }
 
 /** What a cut-off counts. Even the smaller ones add up, so that no work is paid for again and again without end. */
-const weights = { wholeCall: 1, lateStart: 1 / 8, unanswered: 1 / 64 }
-/** After this share of a call, another one would give a model's reply hardly more time. */
-const fullShare = 0.9
+const weights = { wholeCall: 1, lateStart: 1 / 8, blocked: 1 / 64 }
+/** A reply this long before a request still shows that the provider was up. */
+const recentReplyMs = 60_000
 
 /** Measures one attempt of a step, job or cron run in a serverless client, and judges it if the call ends first. */
 export class AttemptMeter {
@@ -32,7 +36,10 @@ export class AttemptMeter {
   #longestMs = 0
   #sinceMs: number
   #pauses = 0
-  #isUnanswered = false
+  #pausedMs = 0
+  #isBlocked = false
+  /** The request whose answer has not begun, and whether the provider had just answered another. */
+  #request: { readonly sentMs: number; readonly followsReply: boolean } | undefined
   /** The working time at the last part of a model's reply. */
   #generatedMs = 0
   #hasCheckpoint = false
@@ -47,7 +54,18 @@ export class AttemptMeter {
   }
 
   get hasHadWholeCall(): boolean {
-    return this.#host.isWholeCall(this.#tick())
+    return this.#host.isWholeCall(this.#tick()) || this.#host.hasHadAllTime(this.#pausedMs)
+  }
+
+  /** True while a request to a model has got no answer at all. */
+  get isUnanswered(): boolean {
+    return this.#request !== undefined
+  }
+
+  /** True if a request is unanswered, unless the provider has answered others both before and after it was sent. */
+  get suggestsOutage(): boolean {
+    const request = this.#request
+    return request !== undefined && !(request.followsReply && this.#host.replies.lastMs > request.sentMs)
   }
 
   get hasProgressed(): boolean {
@@ -66,11 +84,20 @@ export class AttemptMeter {
 
   /** The attempt has sent a request to a provider, which should begin to answer at once. */
   awaitReply(): void {
-    this.#isUnanswered = true
+    const sentMs = this.#host.clock.monotonicMs()
+    this.#request = { sentMs, followsReply: sentMs - this.#host.replies.lastMs <= recentReplyMs }
   }
 
+  /** The attempt waits for others, as for a row lock, and a repeat of it would not be free. */
+  block(): void {
+    this.#isBlocked = true
+  }
+
+  /** Ends `awaitReply` and `block`. */
   replied(): void {
-    this.#isUnanswered = false
+    if (this.#request !== undefined) this.#host.replies.lastMs = this.#host.clock.monotonicMs()
+    this.#request = undefined
+    this.#isBlocked = false
   }
 
   /** A model has sent a part of its reply, for which a repeat would pay again. */
@@ -108,12 +135,9 @@ export class AttemptMeter {
     const { overruns = 0, landmark } = this.#before
     if (this.hasProgressed) return { overruns: undefined, landmark: this.#landmark }
     if (this.#pauses > 0) return this.#before
-    // A reply that has outlasted a whole call gets another only if that may be notably longer.
-    if (this.isGenerating && this.hasHadWholeCall) {
-      const tries = this.#host.isWholeCall(this.#tick(), fullShare) ? 1 : 2
-      return { overruns: overruns + maxOverruns / tries, landmark }
-    }
-    const cause = this.#isUnanswered ? 'unanswered' : this.hasHadWholeCall ? 'wholeCall' : 'lateStart'
+    // No other call would give this reply more time, and each would pay for it again.
+    if (this.isGenerating && this.#host.isWholeCall(this.#tick())) return { overruns: maxOverruns, landmark }
+    const cause = this.#isBlocked ? 'blocked' : this.hasHadWholeCall ? 'wholeCall' : 'lateStart'
     return { overruns: overruns + weights[cause], landmark }
   }
 
@@ -126,6 +150,7 @@ export class AttemptMeter {
   #tick(): number {
     const nowMs = this.#host.clock.monotonicMs()
     if (this.#pauses === 0) this.#workedMs += nowMs - this.#sinceMs
+    else this.#pausedMs += nowMs - this.#sinceMs
     this.#sinceMs = nowMs
     return this.#workedMs
   }

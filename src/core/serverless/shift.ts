@@ -12,8 +12,10 @@ export type ShiftWorld = Pick<World, 'clock' | 'timers' | 'logger'>
 const lingerMs = 500
 /** Nothing starts in this last part of a call. The shift is then "short". */
 const shortShare = 0.2
-/** Work that begins in this first part of a call's working time has a whole call. No later call would give it more. */
-export const freshShare = 0.3
+/** In this first part of a call's working time, no estimate holds work back. It may be too high for any call. */
+const freshShare = 0.3
+/** Work that is taken in this first part, the call's opening, has a whole call. No later call would give it more. */
+export const openingShare = 0.03
 const retryMs = 500
 /** While work is running, the workers are checked for due work at least this often. */
 const busyCheckMs = 5_000
@@ -37,8 +39,8 @@ export class Shift {
   isEnding = false
   /** The queues whose next work does not fit into the time left. Their workers start nothing. */
   readonly deferred = new Set<string | undefined>()
-  /** The end of the latest call's first part. That part begins after the first look, which a cold start slows down. */
-  #freshUntilMs = Infinity
+  /** When the latest call's first parts began. That is after the first look, which a cold start slows down. */
+  #openedMs = Infinity
   readonly #world: ShiftWorld
   readonly #duties: ReadonlySet<Duty>
   readonly #ended = sharedAbortController()
@@ -80,7 +82,16 @@ export class Shift {
 
   /** Work that needs more than any call has must still begin somewhere, so the start of a call takes all work. */
   hasRoomFor(needMs: number, takenAtMs: number): boolean {
-    return needMs <= this.#workMs || takenAtMs <= this.#freshUntilMs
+    return needMs <= this.#workMs || this.#isInFirst(freshShare, takenAtMs)
+  }
+
+  /** Like `hasRoomFor`, for work that must not be cut off again unless it has had a whole call. */
+  hasAllRoomFor(needMs: number, takenAtMs: number): boolean {
+    return needMs <= this.#workMs || this.isOpening(takenAtMs)
+  }
+
+  isOpening(atMs: number): boolean {
+    return this.#isInFirst(openingShare, atMs)
   }
 
   serve(duty: Duty): void {
@@ -94,7 +105,7 @@ export class Shift {
       this.endMs = endMs
       this.lengthMs = Math.max(this.lengthMs, lengthMs)
       this.deferred.clear()
-      if (this.#freshUntilMs < Infinity) this.#beginFreshPart()
+      if (this.#openedMs < Infinity) this.#openedMs = this.#world.clock.monotonicMs()
     }
     for (const duty of this.#duties) duty.wake?.()
     this.#changes += 1
@@ -115,8 +126,9 @@ export class Shift {
     return this.leftMs - reserveMs(this.lengthMs)
   }
 
-  #beginFreshPart(): void {
-    this.#freshUntilMs = this.#world.clock.monotonicMs() + freshShare * this.#workMs
+  #isInFirst(share: number, atMs: number): boolean {
+    if (atMs <= this.#openedMs) return true
+    return atMs - this.#openedMs <= share * (this.endMs - reserveMs(this.lengthMs) - this.#openedMs)
   }
 
   /** Starts due work until nothing runs and nothing is due soon, or time is up. Returns the delay until more is due. */
@@ -124,7 +136,7 @@ export class Shift {
     while (this.#workMs > 0 && (this.#isBusy || !this.isShort)) {
       const changes = this.#changes
       const dueMs = this.isShort ? Infinity : await this.#startDueWork()
-      if (this.#freshUntilMs === Infinity) this.#beginFreshPart()
+      if (this.#openedMs === Infinity) this.#openedMs = this.#world.clock.monotonicMs()
       // Work that ended during the look may have made more due.
       if (!this.#isBusy && changes !== this.#changes) continue
       if (!this.#isBusy && dueMs > lingerMs) {

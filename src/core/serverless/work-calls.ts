@@ -3,7 +3,7 @@ import type { Duty, Shifts, ShiftWork } from '../contracts/shifts.ts'
 import { settledWithin } from '../contracts/waiting.ts'
 import type { Timer, World } from '../contracts/world.ts'
 import { AttemptMeter } from './attempt-meter.ts'
-import { freshShare, reserveMs, Shift } from './shift.ts'
+import { openingShare, reserveMs, Shift } from './shift.ts'
 import { minLengthMs, type WakeHook } from './serverless-options.ts'
 import { WorkDurations } from './work-durations.ts'
 
@@ -27,7 +27,7 @@ export class WorkCalls implements Shifts {
   readonly #world: World
   readonly #hook: WakeHook | undefined
   readonly #duties = new Set<Duty>()
-  readonly #durations = new WorkDurations()
+  readonly #durations: WorkDurations
   /** The future times that the hook has already been given. */
   readonly #announced = new Set<number>()
   #shift: Shift | undefined
@@ -41,6 +41,7 @@ export class WorkCalls implements Shifts {
   constructor(world: World, hook: WakeHook | undefined) {
     this.#world = world
     this.#hook = hook
+    this.#durations = new WorkDurations({ isDelayBrief: hook !== undefined })
   }
 
   get isShort(): boolean {
@@ -72,17 +73,22 @@ export class WorkCalls implements Shifts {
   admits(work: ShiftWork, takenAtMs = this.#world.clock.monotonicMs()): boolean {
     const shift = this.#shift
     if (shift === undefined || this.isShortFor(work.queue)) return false
-    if (shift.hasRoomFor(this.#durations.needMs(work, this.#callMs), takenAtMs)) return true
+    const needMs = this.#durations.needMs(work, this.#callMs)
+    const isRepeat = (work.overruns ?? 0) > 0 && work.hasBegun !== true
+    if (isRepeat ? shift.hasAllRoomFor(needMs, takenAtMs) : shift.hasRoomFor(needMs, takenAtMs)) return true
     shift.deferred.add(work.queue)
     this.due(0)
     return false
   }
 
-  measure(work: ShiftWork): AttemptMeter {
+  measure(work: ShiftWork, takenAtMs = this.#world.clock.monotonicMs()): AttemptMeter {
     const callMs = this.#callMs
+    const isInOpening = this.#shift?.isOpening(takenAtMs) === true
     const host = {
       clock: this.#world.clock,
-      isWholeCall: (ms: number, share = 1 - freshShare) => ms >= share * this.#callMs,
+      isWholeCall: (ms: number) => ms >= (1 - openingShare) * this.#callMs,
+      hasHadAllTime: (pausedMs: number) => isInOpening && pausedMs <= openingShare * callMs,
+      replies: this.#durations.repliesTo(work),
       // Code that ignores its signal may end long after a freeze.
       learn: (ms: number, hasEnded: boolean) => this.#durations.learn(work, Math.min(ms, callMs), hasEnded),
     }

@@ -1,31 +1,92 @@
 import { streamText, type UIMessageChunk } from 'ai'
 import { expect, test } from 'vitest'
 import { clientOn } from '../../blocks/althing.ts'
-import { simulate } from '../../core/block/test-bed.test-support.ts'
+import { type App, simulate } from '../../core/block/test-bed.test-support.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { durableStream } from './durable-stream.ts'
 import { finish, modelOf, text } from './turn-scene.test-support.ts'
 
-test('a turn outlasts a provider that sends nothing for six calls of work()', () =>
-  simulate(async ({ store, world }) => {
-    const { althing } = clientOn({ store, world }, 'althing', { serverless: {} })
-    const model = modelOf(() => [...text('Hello'), finish()])
-    const answer = model.doStream.bind(model)
-    let requests = 0
-    model.doStream = (request) =>
-      ++requests > 6 ? answer(request) : untilAborted(new Promise<never>(() => {}), request.abortSignal)
-    const output = (id: string) => althing.bus.live<UIMessageChunk>(`answer/${id}`)
-    const turns = althing.workflows.open(
-      'turn',
-      (workflow) =>
-        durableStream(workflow, { live: output(workflow.id) }, (durable) =>
-          streamText({ ...durable({ model }), prompt: 'Hi' }).toUIMessageStream(),
-        ),
-      { output },
-    )
-    await turns.start(undefined, { id: 'a' })
-    for (let calls = 0; calls < 8; calls++) await althing.work({ timeout: '10s' })
-    expect([requests, (await turns.status('a')).runState]).toEqual([7, 'completed'])
+/** Turns whose model never answers the prompt `Think`, and answers nothing while `provider.isDown`. */
+function silentScene({ store, world }: App) {
+  const quiet = { ...world, logger: { log() {} } }
+  const { althing } = clientOn({ store, world: quiet }, 'althing', { serverless: {} })
+  const provider = { isDown: false, unanswered: 0 }
+  const model = modelOf(() => [...text('Hello'), finish()])
+  const answer = model.doStream.bind(model)
+  model.doStream = (request) => {
+    if (!provider.isDown && !JSON.stringify(request.prompt).includes('Think')) return answer(request)
+    provider.unanswered += 1
+    return untilAborted(new Promise<never>(() => {}), request.abortSignal)
+  }
+  const output = (id: string) => althing.bus.live<UIMessageChunk>(`answer/${id}`)
+  const turns = althing.workflows.open(
+    'turn',
+    (workflow, prompt: string) =>
+      durableStream(workflow, { live: output(workflow.id), onError: String }, (durable) =>
+        streamText({ ...durable({ model }), prompt }).toUIMessageStream(),
+      ),
+    { output },
+  )
+  return {
+    provider,
+    turns,
+    work: () => althing.work({ timeout: '10s' }),
+    stateOf: async (id: string) => (await turns.status(id)).runState,
+    lastChunkOf: async (id: string) => (await output(id).read())?.chunks.at(-1),
+  }
+}
+
+test('a provider that answers nothing parks the turn after three calls, which is retried ever more slowly', () =>
+  simulate(async (app) => {
+    const { provider, turns, work, stateOf, lastChunkOf } = silentScene(app)
+    provider.isDown = true
+    await turns.start('Hi', { id: 'a' })
+    await work()
+    expect(await lastChunkOf('a')).toMatchObject({ type: 'data-retry', data: { kind: 'outage' } })
+    for (let calls = 0; calls < 4; calls++) await work()
+    expect([provider.unanswered, await stateOf('a')]).toEqual([3, 'parked'])
+    expect(JSON.stringify(await lastChunkOf('a'))).toContain('the model sent nothing')
+
+    const minutes: number[] = []
+    for (let retries = 0; retries < 3; retries++) {
+      const waitMs = ((await work()).nextDueMs ?? 0) - app.world.clock.wallMs()
+      minutes.push(Math.round(waitMs / 60_000))
+      await pause(app.world, Math.ceil(waitMs))
+      provider.isDown = retries < 2
+      await work()
+    }
+    expect([minutes, provider.unanswered, await stateOf('a')]).toEqual([[5, 10, 20], 5, 'completed'])
+  }))
+
+test('a request that gets no answer while others do is stopped after three calls', () =>
+  simulate(async (app) => {
+    const { provider, turns, work, stateOf, lastChunkOf } = silentScene(app)
+    await turns.start('Think', { id: 'a' })
+    for (let calls = 0; calls < 5; calls++)
+      await Promise.all([work(), pause(app.world, 2_000).then(() => turns.start('Hi'))])
+    await work()
+    expect([provider.unanswered, await stateOf('a'), await work()]).toEqual([
+      3,
+      'parked',
+      { nextDueMs: undefined },
+    ])
+    expect(await lastChunkOf('a')).toMatchObject({
+      type: 'error',
+      errorText: expect.stringContaining('raise the timeout of work()'),
+    })
+  }))
+
+test('a provider that recovers during the third call does not stop the turn', () =>
+  simulate(async (app) => {
+    const { provider, turns, work, stateOf } = silentScene(app)
+    provider.isDown = true
+    await turns.start('Hi', { id: 'a' })
+    for (let calls = 0; calls < 2; calls++) await work()
+    const recover = () => ((provider.isDown = false), turns.start('Hi'))
+    await Promise.all([work(), pause(app.world, 2_000).then(recover)])
+    await pause(app.world, 310_000)
+    await work()
+    expect(await stateOf('a')).toBe('completed')
   }))
 
 test.each([
@@ -38,6 +99,7 @@ test.each([
     calls: 2,
     runState: 'completed',
   },
+  { does: 'began a little late', beforeMs: 600, replyMs: [8_500], calls: 2, runState: 'completed' },
   { does: 'stalls once', beforeMs: 0, replyMs: [Infinity, 1_000], calls: 2, runState: 'completed' },
 ])('a reply that $does is paid for $calls times', ({ beforeMs, replyMs, calls, runState }) =>
   simulate(async ({ store, world }) => {

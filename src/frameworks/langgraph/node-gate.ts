@@ -28,7 +28,7 @@ export function nodeGate(
     return open.keys().every((id) => waiting.has(id) || parents.has(id))
   }
   const isOutOfTime = (namespace: string): boolean =>
-    attempt.resumesIn(namespace) && step[workWait]?.()?.hasTimeLeft() === false
+    attempt.resumesIn(namespace) && step[workWait]?.()?.hasTimeLeft(true) === false
   const admit = async (id: string, namespace: string): Promise<void> => {
     await attempt.release(namespace)
     waiting.add(id)

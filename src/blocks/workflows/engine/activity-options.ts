@@ -114,7 +114,7 @@ function afterLock<Args extends unknown[]>(
   work: (...args: Args) => unknown,
 ): typeof work {
   const life = context[stepLife]?.()
-  life?.awaitReply()
+  life?.awaitLock()
   return (...args) => {
     life?.touch()
     return work(...args)

@@ -28,7 +28,7 @@ import {
   longRunMs,
   runFacts,
 } from '../model/after-failure.ts'
-import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
+import { isLimitError, isPassingLimit, limitError, textWithin } from '../model/bugs.ts'
 import { jsonText } from '../model/json-text.ts'
 import { awaitsOperator } from '../model/parked-work.ts'
 import { type Attempts, isCommit, isWorkflow, placeOf, type StepRecord } from '../model/run-record.ts'
@@ -58,6 +58,8 @@ export class Activity {
   readonly isCompensation: boolean
   /** Set by the step's code if its retries should not need a replay. `signal` cuts their waits short. */
   inPlace: { readonly signal: AbortSignal | undefined } | undefined
+  /** In a serverless client: when the worker took up the latest attempt, on the monotonic clock. */
+  takenAtMs: number | undefined
   readonly #deps: Deps
   /** True if the task stays open until the retry of the last attempt. */
   #waitsInPlace = false
@@ -305,6 +307,7 @@ export class Activity {
       isHintInferred: ownHint.reason === undefined && ownHint.isDoubtful === undefined,
       isLateBadRequest: isBadRequest(error) && world.clock.wallMs() - record.timing.startMs > longRunMs,
       isLimitError: isLimitError(error),
+      isPassingLimit: isPassingLimit(error),
       nowMs: world.clock.wallMs(),
       jitter: world.random.float(),
     }

@@ -40,7 +40,7 @@ import { nameIfSlow } from './slow-step.ts'
 import { originOf } from './step-tags.ts'
 import type { RunningStep } from './workflow-context.ts'
 
-type Deps = Pick<Components, 'journal' | 'definition' | 'scheduler' | 'task' | 'draws' | 'children'>
+type Deps = Pick<Components, 'journal' | 'definition' | 'scheduler' | 'task' | 'draws' | 'children' | 'pass'>
 
 /** Stops a step at a checkpoint. A later call of `work()` resumes it. */
 export const outOfTime = new AlthingError('closed', 'the call of work() has too little time left')
@@ -88,7 +88,7 @@ export class AttemptRunner {
     }
     this.#running.set(attempt, isCompensation ? undefined : step)
     const context = this.#contextOf(activity, attempt)
-    const meter = (attempt.meter = shifts?.measure(shiftWorkOf(journal.record, activity)))
+    const meter = (attempt.meter = shifts?.measure(shiftWorkOf(journal.record, activity), activity.takenAtMs))
     const stopCounting = shifts && meter && countOverruns(shifts, this.#deps, activity, attempt, meter)
     try {
       return await traceOperation({ name, subject: step.name }, () => {
@@ -202,6 +202,7 @@ export class AttemptRunner {
         attempt.touch()
       },
       awaitReply: () => attempt.meter?.awaitReply(),
+      awaitLock: () => attempt.meter?.block(),
       generated: () => attempt.meter?.generated(),
       retryInPlace: (signal) => void (activity.inPlace = { signal }),
       checkpoint: (isAtRest) => this.#checkpoint(activity, attempt, isAtRest),
@@ -213,7 +214,7 @@ export class AttemptRunner {
     if (attempt.isOver || scheduler.taskOver.fired !== undefined) return
     attempt.meter?.checkpoint()
     if (journal.lifecycle.noteProgress(activity.step, activity.work)) void scheduler.save()
-    if (isAtRest && task.yieldIfOutOfTime(activity)) attempt.askToStop(outOfTime)
+    if (isAtRest && task.yieldIfOutOfTime(activity, true)) attempt.askToStop(outOfTime)
   }
 
   /** Lets a step wait for a resilience budget. Meanwhile its timeouts pause, and other runs may use its worker slot. */
@@ -229,7 +230,9 @@ export class AttemptRunner {
       mayHaveWaited: work.attempts > 1,
       sinceMs: periodStartOf(record),
       mayRequeue: isWorkflow(record) && options.attempts !== 1,
-      hasTimeLeft: () => journal.world.shifts?.admits(shiftWorkOf(record, activity)) !== false,
+      hasTimeLeft: (isAtCheckpoint = false) =>
+        journal.world.shifts?.admits({ ...shiftWorkOf(record, activity), hasBegun: !isAtCheckpoint }) !==
+        false,
       begin(call, onDrain) {
         const texts = [record.input.text, ...record.steps.map(({ result }) => result)]
         const weight = waiterWeight(call, sum(texts.map((text) => text?.length ?? 0)))

@@ -101,7 +101,7 @@ export function createComponents(
   const signalDeps = { journal, definition, scheduler, attempts, outcomes, hold, awaited, failures, handlers }
   const signals = new SignalWaits(signalDeps, courseOf)
   const children: Children = new Children({ journal, definition, scheduler, signals, failures })
-  const runner = new AttemptRunner({ journal, definition, scheduler, task, draws, children }, attempts)
+  const runner = new AttemptRunner({ journal, definition, scheduler, task, draws, children, pass }, attempts)
   const activityDeps = { journal, definition, scheduler, task, pass, failures, runner }
   const newActivity: Components['newActivity'] = (step, options, work = step) =>
     new Activity(activityDeps, step, options, work)

@@ -165,9 +165,12 @@ export class Journal {
    * Ends the task, and schedules a job for the wall time `dueMs`. At `Infinity`, only an event wakes the run.
    * `next` says where the next task runs, and whether the run keeps its place within its key's concurrency limit.
    */
-  endTask(dueMs: number, next: Partial<Pick<Dispatch, 'queue' | 'worker' | 'turn'>> = {}): Promise<void> {
+  endTask(
+    dueMs: number,
+    next: Partial<Pick<Dispatch, 'queue' | 'worker' | 'turn' | 'priority'>> = {},
+  ): Promise<void> {
     const { record, path, world } = this
-    const { priority } = record.dispatch
+    const { priority = record.dispatch.priority } = next
     const { queue = record.dispatch.queue, worker, turn = record.dispatch.turn } = next
     return this.#enqueue(async () => {
       const keepsTimer = record.dispatch.timerMs === dueMs && record.dispatch.queue === queue

@@ -7,12 +7,16 @@ import { shiftWorkOf } from './overruns.ts'
 
 type Deps = Pick<Components, 'journal' | 'scheduler' | 'pass'>
 
+/** Steps that start within this time of a task's first step were started together with it. */
+const togetherMs = 20
+
 export class TaskControl {
   hasYielded = false
   /** In a choreography: the queue of the service that continues the run. */
   nextQueue: string | undefined
   readonly #deps: Deps
   readonly #isDry: boolean
+  #firstStep: { readonly atMs: number; readonly takenAtMs: number } | undefined
 
   constructor(deps: Deps, isDry: boolean) {
     this.#deps = deps
@@ -50,14 +54,23 @@ export class TaskControl {
   }
 
   /** Yields, and returns true, if the activity's next attempt would outlast a serverless call of `work()`. */
-  yieldIfOutOfTime(activity: Activity): boolean {
-    const { job, record, world } = this.#deps.journal
+  yieldIfOutOfTime(activity: Activity, isRunning = false): boolean {
+    const { record, world } = this.#deps.journal
     if (world.shifts === undefined || isCommit(record)) return false
-    // Every task has to load and replay the run, so that time does not count against its first step.
-    const fits = world.shifts.admits(shiftWorkOf(record, activity), job.takenAtMs)
-    job.takenAtMs = undefined
+    const takenAtMs = isRunning ? undefined : (activity.takenAtMs = this.#takenAtMs())
+    const fits = world.shifts.admits(shiftWorkOf(record, activity), takenAtMs)
     if (!fits) this.yield()
     return !fits
+  }
+
+  /** Every task has to load and replay the run, so that time does not count against its first steps. */
+  #takenAtMs(): number {
+    const { job, world } = this.#deps.journal
+    const nowMs = world.clock.monotonicMs()
+    if (job.takenAtMs !== undefined) this.#firstStep = { atMs: nowMs, takenAtMs: job.takenAtMs }
+    job.takenAtMs = undefined
+    const first = this.#firstStep
+    return first !== undefined && nowMs - first.atMs <= togetherMs ? first.takenAtMs : nowMs
   }
 
   /** Whether the task may stay open through a wait, so that the function goes on without a replay. */

@@ -15,6 +15,7 @@ import { findLatePatches } from './dry-replay.ts'
 import { FunctionRunner } from './function-runner.ts'
 import type { Journal } from './journal.ts'
 import { hasLateSignal, unnoticedSignals } from './loser-trial.ts'
+import { priorityAfterYield } from './overruns.ts'
 import { turnAfterTask } from './turns.ts'
 import { skippedCleanup } from './skipped-cleanup.ts'
 
@@ -79,7 +80,7 @@ export class WorkflowRun {
       if (!yields && result !== undefined && task.mayContinue())
         return await journal.endRun('completed', result)
       if (journal.job.output?.left !== undefined) await journal.job.output.flush()
-      if (yields) return await journal.endTask(atOnce)
+      if (yields) return await journal.endTask(atOnce, { priority: priorityAfterYield(record) })
       if (nextInput !== undefined && task.mayContinue())
         return await journal.continueAsNew(nextInput, this.definition.version)
       const mayRollBack = record.status.state === 'compensating' && lifecycle.phase !== 'suspended'

@@ -36,6 +36,8 @@ export interface FailureFacts {
   readonly isLateBadRequest: boolean
   /** True if the attempt has exceeded a limit of Althing, such as the size of a result. */
   readonly isLimitError: boolean
+  /** True if an outage may explain that, so that a later attempt may stay within the limit. */
+  readonly isPassingLimit?: boolean
   /** For a SQL step: whether one of its attempts can still commit. */
   readonly lateCommit: 'unchecked' | 'impossible' | 'unknown' | undefined
   readonly nowMs: number
@@ -152,7 +154,9 @@ function situationOf(facts: FailureFacts) {
   const maxAttempts = mustSucceed ? (facts.parkAfter ?? defaultParkAfter) : ownMaxAttempts
   const retry = nextRetry(facts, limits, maxAttempts, isRejected)
   const mayRetry = retry.backoffEndMs !== undefined
-  const isTransient = !isRejected && !isLimitError && (mustSucceed || limits.attempts > 1)
+  const isTransient = isLimitError
+    ? facts.isPassingLimit === true
+    : !isRejected && (mustSucceed || limits.attempts > 1)
   // A bug or bad data may be the cause, which must not end or undo days of work.
   const parksIfUncaught =
     facts.isLateBadRequest && isRejected && isCatchable && hasNoLimit && run.isRunning && !run.isFinal

@@ -48,6 +48,18 @@ export function isLimitError(error: unknown): boolean {
   return limitErrors.has(error as object)
 }
 
+const passingLimits = new WeakSet<object>()
+
+/** Like {@link limitError}, for a limit that an outage may explain. The parked run goes on being retried, slowly. */
+export function passingLimit(error: Error): Error {
+  passingLimits.add(error)
+  return limitError(error)
+}
+
+export function isPassingLimit(error: unknown): boolean {
+  return passingLimits.has(error as object)
+}
+
 /** Serializes a step's value before anything has committed. A failure is final, since another attempt cannot help. */
 export function textWithin(
   field: string,
