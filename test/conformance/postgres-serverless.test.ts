@@ -108,6 +108,14 @@ describe.skipIf(isAbsent)('serverless clients behind a transaction pooler', () =
     await expect(instance(`${server.url}?schema=opened`)).rejects.toThrow('use a newer Althing')
   })
 
+  test('a client without the key of an encrypted store does not open', async () => {
+    const url = `${server.url}?schema=sealed`
+    await instance(url)
+    const encryption = { keys: `one:${Buffer.alloc(32, 1).toString('base64')}` }
+    await (await open(url, { serverless: true, encryption })).close()
+    await expect(instance(url)).rejects.toThrow('encrypted with the key "one"')
+  })
+
   test('an idle application holds no lease, sends no statement, and thaws quietly', async () => {
     const app = await instance(`${server.url}?schema=idle`)
     const { althing, logged, wakes } = app

@@ -22,6 +22,8 @@ export interface EngineControl extends Pick<Store, 'incarnation'> {
   runFormat?(): Promise<unknown>
   /** Raises the format level of a store that nothing has used yet. */
   beginAtNewestLevel?(): Promise<void>
+  /** True if the engine has seen, as it opened, that the store lists no encryption keys. That saves a read. */
+  readonly openedUnencrypted?: boolean
   /** Makes the server refuse writes with this note. Without a note, lifts the seal. Idempotent. */
   seal?(part: SealedPart, note?: string): Promise<unknown>
 }

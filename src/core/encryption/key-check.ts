@@ -112,7 +112,8 @@ export class KeyCheck {
     const startMs = this.#world.clock.monotonicMs()
     const ownId = writesPlain ? undefined : this.#keyring.ids[0]
     // Without keys, a role that may not read the record belongs to a store that has never needed one.
-    const read = readKeysInUse(this.#store, call)
+    const isKnownEmpty = number === 1 && this.#store.control?.openedUnencrypted === true
+    const read = isKnownEmpty ? Promise.resolve<KeysInUse>(new Map()) : readKeysInUse(this.#store, call)
     let inUse = (await (ownId === undefined ? read.catch(ifError('permission-denied')) : read)) ?? new Map()
     if (role === 'application' && ownId !== undefined && !inUse.has(ownId) && !this.#problemWith(inUse))
       inUse = await this.#list(ownId, call)

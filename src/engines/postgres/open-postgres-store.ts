@@ -135,6 +135,7 @@ async function openOn(
         ...identityControl(calls, commands, connection),
         ...migrationControl(() => ({ ...shared, store }), adapters, onPrimary),
         ...formatControl(() => ({ ...shared, store }), adapters, prefetched),
+        openedUnencrypted: prefetched.isUnencrypted === true,
       },
       openJobs,
       openLog: postgresLog && (() => postgresLog({ ...shared, store })),

@@ -1,6 +1,7 @@
 // A serverless host opens the store at each cold start, and its database may be far away. So one statement fetches
 // everything that opening an existing store reads. The usual checks then get their rows from that result.
 import { formatLevelKey } from '../../core/contracts/format-level.ts'
+import { keyRecordKey } from '../../core/encryption/key-record.ts'
 import { alterationsQuery } from './altered-schema.ts'
 import { decorated } from '../../core/base/decorated.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
@@ -17,6 +18,7 @@ export interface Prefetched {
   readonly client: PostgresClient
   readonly hasFormatLevel?: boolean
   readonly hasJobTables?: boolean
+  readonly isUnencrypted?: boolean
 }
 
 /** Returns the plain client if the server refuses any part, as for a schema that does not exist yet. */
@@ -33,8 +35,10 @@ export async function prefetchChecks(client: PostgresClient, place: Place): Prom
   const answers = queries.map(
     (text, i) => `(select coalesce(json_agg(found), '[]') from (${text}) found) as "${i}"`,
   )
+  const hasKey = (key: string): string =>
+    `exists (select from ${schema}.keys where key = convert_to('${key}', 'UTF8'))`
   const text = `select ${answers.join(',\n')}, to_regclass('${schema}.job_migrations') is not null as jobs,
-  exists (select from ${schema}.keys where key = convert_to('${formatLevelKey}', 'UTF8')) as level`
+  ${hasKey(formatLevelKey)} as level, ${hasKey(keyRecordKey)} as encrypted`
   let row: Row
   try {
     row = (await client.query({ text, types })).rows[0] as Row
@@ -53,5 +57,6 @@ export async function prefetchChecks(client: PostgresClient, place: Place): Prom
     client: decorated(client, { query }),
     hasFormatLevel: row.level === true,
     hasJobTables: row.jobs === true,
+    isUnencrypted: row.encrypted === false,
   }
 }
