@@ -13,7 +13,7 @@ type Column = readonly [title: string, cell: (capabilities: StoreCapabilities) =
 const guaranteeColumns: readonly Column[] = [
   ['`durable`', (of) => (of.durability === 'memory' ? '**no**' : quoted([of.durability]))],
   ['other guarantees', otherGuarantees],
-  ['retries apply once', (of) => (of.exactlyOnce ? 'yes' : '**no**')],
+  ['a retried write applies once', (of) => (of.exactlyOnce ? 'yes' : '**no**')],
   ['longest lease expiry delay', (of) => `${of.leaseExpiryResolutionMs} ms`],
 ]
 

@@ -7,7 +7,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_URL: 'The store that commands use without `--url`.',
     ALTHING_ACCEPT: 'The default of `accept` and `--accept`, such as `durable,fencing`.',
     ALTHING_CONSOLE_TOKEN:
-      'The token that callers of `althing console` must present, and those of a node without access control. Default: a generated one.',
+      'The token for `althing console`, and for the HTTP API of a node without access control. Default: a generated one.',
     ALTHING_LOG_URL: 'A separate server for `althing topics`, such as `kafka://HOST:PORT`.',
     ALTHING_BLOBS_URL:
       'Where `althing fs` and `althing s3` keep file contents, such as `s3://BUCKET/PREFIX`. Default: with the store.',
@@ -18,7 +18,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_PASSWORD: "That user's password.",
     ALTHING_SECRET: 'The client secret from `althing access client-secret`.',
     ALTHING_SECRET_FILE: 'A file with that secret. `ALTHING_SECRET` takes precedence.',
-    ALTHING_TLS_CA: 'The PEM file of the certificate authority. A secret takes precedence.',
+    ALTHING_TLS_CA: 'The PEM file of the certificate authority. It is ignored if a secret is set.',
     ALTHING_TLS_CERT: "The PEM file of the client's certificate.",
     ALTHING_TLS_KEY: 'The PEM file of its private key.',
     ALTHING_TLS_SERVER_NAME: "The name to expect in the server's certificate.",
@@ -57,7 +57,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_EXECUTOR: 'Internal: the settings of a process that runs compute tasks.',
   },
   System: {
-    NEXT_RUNTIME: 'Set by Next.js. A mounted console then leaves compression to it.',
+    NEXT_RUNTIME: 'Set by Next.js. A mounted console then lets Next.js compress its responses.',
     NODE_OPTIONS: 'Althing respects a heap limit that is set here.',
     PATH: 'Where to find commands. Script health checks inherit only this variable.',
     PORT: '`althing workflows check` sets it to 0, so that the application which it loads takes a free port.',

@@ -222,7 +222,8 @@ export interface ActorHostOptions {
   readonly instance?: string
   /**
    * The TTL of the host's lease. If the host hangs or becomes unreachable, its actors move within about this
-   * time; if its process is killed, they usually move immediately. Default `'5s'`.
+   * time; if its process is killed, they usually move immediately. Default `'5s'`, which is extended to 40 s to
+   * outlast an outage of the store. A TTL that you set is extended only if you also set `maxOutage`.
    */
   readonly ttl?: Duration
   /** An actor is unloaded after this long without a call. Default `'1m'`. */

@@ -35,7 +35,7 @@ export const errorCodes = {
   closed: { retryable: false },
   /**
    * A key, value, transaction or message is over the limit in `details`.
-   * Remedy: Split it, or store the data elsewhere and its address here.
+   * Remedy: Split it, or store the data elsewhere and pass a reference to it.
    */
   'too-large': { retryable: false },
   /**
@@ -56,7 +56,7 @@ export const errorCodes = {
   /**
    * The store remembers each client's recent writes, to recognise retries. It has forgotten this client, so it
    * cannot tell whether this write was already applied.
-   * Remedy: Read whether the change happened. If not, call again.
+   * Remedy: Read the data to see whether the change happened. If not, call again.
    */
   'session-expired': { retryable: false },
   /**
@@ -86,8 +86,8 @@ export const errorCodes = {
    */
   'not-found': { retryable: false },
   /**
-   * The engine lacks a guarantee that the block needs. Or the cluster's protocol lacks a capability:
-   * `details` names both.
+   * The engine lacks a guarantee that the block needs. Or the cluster's protocol lacks a capability, and
+   * `details` names the protocol and the capability.
    * Remedy: Use another engine, or pass the guarantee's name to `open`, as in `accept: ['fencing']`.
    */
   'missing-guarantee': { retryable: false },
