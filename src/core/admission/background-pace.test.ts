@@ -4,10 +4,13 @@ import { BackgroundPace, minBackgroundTasks } from './background-pace.ts'
 /** An event loop in virtual time. Each turn runs the callbacks that are due at its start, which may take time. */
 class Loop {
   nowMs = 0
+  idleMs = 0
+  /** How late an idle loop wakes. */
+  slackMs = 0
   readonly turnsMs: number[] = []
   #due: { atMs: number; run: () => void }[] = []
   readonly world = {
-    clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
+    clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, idleMs: () => this.idleMs },
     timers: {
       after: (ms: number, run: () => void) => {
         this.#due.push({ atMs: this.nowMs + ms, run })
@@ -27,7 +30,10 @@ class Loop {
   async run(): Promise<void> {
     await new Promise(setImmediate)
     while (this.#due.length > 0) {
-      const startMs = (this.nowMs = Math.max(this.nowMs, Math.min(...this.#due.map(({ atMs }) => atMs))))
+      const waitMs = Math.min(...this.#due.map(({ atMs }) => atMs)) - this.nowMs
+      const idleMs = waitMs > 0 ? waitMs + this.slackMs : 0
+      this.idleMs += idleMs
+      const startMs = (this.nowMs += idleMs)
       const due = this.#due.filter(({ atMs }) => atMs <= startMs).sort((a, b) => a.atMs - b.atMs)
       this.#due = this.#due.filter(({ atMs }) => atMs > startMs)
       for (const { run } of due) run()
@@ -66,8 +72,9 @@ test('tasks that compute keep the turns of the loop short, and the loop busy', a
   expect(paced.tookMs).toBeLessThan(1.15 * unpaced.tookMs)
 })
 
-test('tasks that only wait get all their slots', async () => {
-  expect((await work({ waitMs: 5_000, busyMs: 0 })).maxRunning).toBe(300)
+test.each([0, 15])('tasks that only wait get all their slots, with timers %i ms late', async (slackMs) => {
+  const loop = Object.assign(new Loop(), { slackMs })
+  expect((await work({ waitMs: 5_000, busyMs: 0 }, loop)).maxRunning).toBe(300)
 })
 
 test('a loop that other work keeps behind slows the tasks, but does not stop them', async () => {

@@ -4,15 +4,15 @@ import type { World } from '../contracts/world.ts'
 /** This many tasks may always run, so that a busy process slows its background work but never stops it. */
 export const minBackgroundTasks = 8
 const checkEveryMs = 10
-/** The event loop is behind if a timer fires this much too late. */
-const maxLateMs = 5
+/** The event loop is behind if it has worked this long between two checks. Lateness would not do: idle timers vary too. */
+const maxBusyMs = 15
 /** The share of the running tasks by which one check moves the limit. */
 const stepShare = 0.05
 
 /**
  * Limits how many background tasks run at once, so that the event loop stays quick for other work. A request needs
- * many turns of the loop, and each turn lasts as long as the work that is ready. So while timers fire late, tasks
- * that end are not replaced. While they fire on time, more tasks begin. Tasks that merely wait thus cost no limit.
+ * many turns of the loop, and each turn lasts as long as the work that is ready. So while the loop is behind, tasks
+ * that end are not replaced. While it keeps up, more tasks begin. Tasks that merely wait thus cost no limit.
  */
 export class BackgroundPace {
   readonly #world: Pick<World, 'clock' | 'timers'>
@@ -47,10 +47,11 @@ export class BackgroundPace {
     if (this.#isChecking) return
     this.#isChecking = true
     const { clock, timers } = this.#world
-    const dueMs = clock.monotonicMs() + checkEveryMs
+    const busyMs = (): number => (clock.idleMs === undefined ? 0 : clock.monotonicMs() - clock.idleMs())
+    const busyBeforeMs = busyMs()
     const check = (): void => {
       const step = Math.ceil(stepShare * this.#running)
-      const isBehind = clock.monotonicMs() - dueMs > maxLateMs
+      const isBehind = busyMs() - busyBeforeMs > maxBusyMs
       this.#limit = Math.max(minBackgroundTasks, this.#running + (isBehind ? -2 * step : step))
       this.#isChecking = false
       this.#admit()
