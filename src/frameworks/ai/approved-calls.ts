@@ -12,7 +12,7 @@ export class ApprovedCalls {
   /** The page can send any approval. With the chat's key and the input, it cannot get the key of another call. */
   constructor(chatKey: string, messages: readonly UIMessage[]) {
     const isApproved = ({ state, approval }: ToolPart): boolean =>
-      state === 'approval-responded' && approval?.approved === true
+      state === 'approval-responded' && approval?.approved
     for (const part of continuedBy(messages)?.parts.filter(isToolUIPart).filter(isApproved) ?? []) {
       const name = nameOf({ toolName: getToolName(part), toolCallId: part.toolCallId })
       const nonce = shortDigest([chatKey, part.approval?.id, name, part.input])
