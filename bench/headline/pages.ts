@@ -19,7 +19,7 @@ Each benchmark runs Althing and its rivals on the same workload. Servers and cli
     npm run headline -- cache --write     # runs one; without --write, it only prints
     npm run headline -- --help            # options, durations and exit codes
 
-Every side runs on the same Node.js. Runs from 2027-01-02 on use the defaults of \`compatibility: '0.5'\` or later. The README shows only results from the machine and Node.js of its newest one, and its table needs at least three rounds.
+Every side runs on the same Node.js. Runs before 2027-01-02 used older defaults. The README shows only results from the machine and Node.js of its newest one, and its table needs at least three rounds.
 
 A machine is marked busy if other programs use 15 % of its CPU just before or after a run, or its host steals as much during it. From 90 % it is marked overloaded. There are [more benchmarks](../bench/README.md).`
 
