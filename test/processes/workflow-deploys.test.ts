@@ -130,16 +130,16 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     })
     const isTagged = async (tag: string) =>
       (await althing.workflows.search({ tags: [tag] })).runs.length === 1
-    const order = async () => {
+    const order = async (key: string) => {
       await eventually('the first tag', () => isTagged('awaits:paid'))
       expect([
         await orders.update('1', 'note', 'fragile', { key: 'n' }),
-        await orders.signal('1', 'paid', 'paid', { key: 'p' }),
+        await orders.signal('1', 'paid', 'paid', { key }),
       ]).toEqual([1, true])
       await eventually('the second tag', () => isTagged('awaits:packed'))
     }
     await orders.start(null, { id: '1', tags: ['web'] })
-    await order()
+    await order('p')
     expect([await isTagged('awaits:paid'), (await orders.status('1')).steps.length]).toEqual([false, 34])
     await orders.restart('1', { step: 'paid' })
     expect(await orders.sendSignal('1', 'paid', 'paid', { key: 'p' })).toBe('duplicate')
@@ -147,6 +147,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     expect(await orders.result('1')).toEqual(['fragile', 'paid', 'packed'])
     expect([await isTagged('awaits:packed'), await isTagged('web')]).toEqual([false, true])
     await orders.start(null, { id: '1', replaceEnded: true })
-    await order()
+    expect(await orders.sendSignal('1', 'paid', 'paid', { key: 'p' })).toBe('duplicate')
+    await order('q')
   })
 })
