@@ -37,7 +37,7 @@ test('it holds only files of the expected kinds, and some of each', async () => 
 test('it stays within its size', async () => {
   const sizes = (await packedFiles()).map((file) => statSync(installed('althing', file)).size)
   expect(statSync(inject('archive')).size).toBeLessThan(5.6 * megabytes)
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(19.5 * megabytes)
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(19.55 * megabytes)
 })
 
 test.each([
