@@ -1,5 +1,5 @@
 // Sends the application's own UI stream to the page
-// (docs/design/agents.md#the-page-gets-the-stream-of-the-application).
+// (docs/design/agents.md#the-browser-gets-the-stream-of-the-application).
 // A "pass" is one call of the workflow's function. A crash or a retry starts another, which makes the stream again.
 import type { UIMessage, UIMessageChunk } from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
