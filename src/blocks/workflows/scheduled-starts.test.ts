@@ -267,9 +267,17 @@ describe('a schedule', () => {
         await sleep(app.world, ((await rent.repeats())[0]?.nextAtMs as number) - app.world.clock.wallMs())
         const charge = (workflow: WorkflowContext) => workflow.step('charge', (step) => step.key)
         const child = service.open('child', charge)
+        let refundKey = ''
+        const refunded = service.open('refunded', async (workflow) => {
+          await workflow.step('charge', () => 1, { compensate: (_, { key }) => void (refundKey = key) })
+          await workflow.step('ship', () => Promise.reject(new Error('sold out')), { attempts: 1 })
+        })
+        const large = 'x'.repeat(100_000)
         service.open('rent', async (workflow) => {
           const keys = [await charge(workflow)]
           for (const id of ['ada', 'bob']) keys.push(await workflow.child(id, child, null, { id }))
+          keys.push(await workflow.child('large', child, large))
+          keys.push(await workflow.child('refunded', refunded, large).catch(() => refundKey))
           await workflow.step('note', () => charges.push([workflow.id, ...keys]))
         })
         await sleep(app.world, 5_000)
@@ -277,7 +285,7 @@ describe('a schedule', () => {
     const [original, restored, other] = charges
     expect(restored).toEqual(original)
     expect(other?.[0]).toBe(original?.[0])
-    expect(new Set(charges.flatMap(([, ...keys]) => keys)).size).toBe(6)
+    expect(new Set(charges.flatMap(([, ...keys]) => keys)).size).toBe(10)
   })
 
   test('is replaced by its id, and its runs take turns and report their ends', () =>

@@ -17,7 +17,6 @@ import {
   updated,
   versionOf,
 } from '../model/run-record.ts'
-import { isLarge } from '../model/values.ts'
 import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import { successorOf } from './run-start.ts'
 import { type FlatRun, fromFlatRun, toFlatRun } from '../model/flat-run.ts'
@@ -35,9 +34,7 @@ export function nextPeriodOf(world: World, record: RunRecord, text: string, vers
   // A restored run derives the same keys again. The seed also outlasts a resume or restart.
   const seed = record.identity.seed ?? stepNonceOf(record)
   const nonce = digestOf([seed.split('-')[0], period.number]).slice(0, next.identity.nonce.length)
-  const derived = derivedIdentity(nonce, seed)
-  // The keys store a large input under a nonce of their own.
-  const identity = isLarge(text) ? { period, seed: derived.seed, keyNonce: nonce } : { period, ...derived }
+  const identity = { period, ...derivedIdentity(nonce, seed) }
   const input =
     (version ?? 1) === versionOf(record) ? { text } : ({ text, isRaw: true, isUnchecked: undefined } as const)
   return updated({ ...next, code: { version } }, { identity, input, retention: retentionAfter(record) })

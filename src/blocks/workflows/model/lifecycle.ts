@@ -337,8 +337,9 @@ export class Lifecycle {
       step.isUncertain = !isAtomic
     } else if (work.attempts === 0 && step.isBranch !== true && record.quirks?.sharesUndoKeys !== true) {
       // Compensations get their own keys from a new nonce. One that has begun keeps its key: it may have taken effect.
-      const stepNonce = stepNonceOf(record)
-      record.identity = { ...record.identity, stepNonce, nonce: `undo-${stepNonce}` }
+      const { nonce, keyNonce = nonce, stepNonce } = record.identity
+      if (stepNonce === undefined)
+        record.identity = { ...record.identity, stepNonce: nonce, nonce: `undo-${keyNonce}` }
     }
     work.attempts += 1
     work.isParked &&= undefined

@@ -283,7 +283,7 @@ interface Identity {
   readonly nonce: string
   /** Set by the first compensation: the earlier `nonce`, from which the steps' keys still derive. */
   readonly stepNonce?: string | undefined
-  /** Set by `continueAsNew` with a large input, for which a store replaces `nonce`: the source of the steps' keys. */
+  /** Set by a store that replaces `nonce` to stage a large input: the first nonce, from which keys still derive. */
   readonly keyNonce?: string | undefined
   /**
    * The seed of the random values: the first nonce, a dash and a secret, since keys reveal the nonce. Set at the start.
