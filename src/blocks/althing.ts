@@ -196,6 +196,7 @@ type ClientOptions = Pick<
   | 'maxOutage'
   | 'accept'
   | 'configKeys'
+  | 'encryption'
   | 'compatibility'
   | 'homes'
   | 'logger'
@@ -453,8 +454,10 @@ export class Althing {
       })
   }
 
-  constructor(raw: Store, base: World, options: ClientOptions = {}) {
+  /** Adds the blocks to a store that you have opened yourself. Encryption keys apply as they do in {@link open}. */
+  constructor(store: Store, base: World, options: ClientOptions = {}) {
     refuseOlderSetting(options.compatibility)
+    const raw = keyed(store, base, options)
     const { pairedLog, pairedBlobs } = options
     const loggingWorld = applicationWorld(base, options)
     this.raw = raw
@@ -766,7 +769,7 @@ export function clientOn(
   options: ClientOptions & Pick<EngineOptions, 'shared'>,
 ): { readonly althing: Althing; readonly parts: BlockParts } {
   const althing = new Althing(engine.store, engine.world, options)
-  const parts = openedStores.get(engine.store)?.parts as BlockParts
+  const parts = openedStores.get(althing.raw)?.parts as BlockParts
   const { store, world, keeper, program } = parts
   const sharesFolder = options.shared === true
   // Of the processes that share a folder, only the one that opened it has the store itself.
@@ -776,6 +779,12 @@ export function clientOn(
       keeper.keep(ttlMs, call),
     )
   return { althing, parts }
+}
+
+/** Gives a bare store the application's keys. A simulated one gets only those that are passed to it. */
+function keyed(store: Store, world: World, { encryption }: ClientOptions): Store {
+  if (store.encryption !== undefined || (world.isSimulated === true && encryption === undefined)) return store
+  return withKeys(store, world, givenKeys(encryption), 'application')
 }
 
 /** Adds `maxOutage` to the world, except for local stores. The default does not replace a value that the world has. */

@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { bytesFromText, textFromBytes } from '../core/base/bytes.ts'
 import { simulate } from '../core/block/test-bed.test-support.ts'
 import { limitsOf } from '../core/contracts/store.ts'
+import { asStored } from '../core/encryption/encrypted-store.ts'
 import { Althing, open, type OpenOptions } from './althing.ts'
 import { masked } from './encrypted-stores.ts'
 import { clientWith, k1, k2, keysShowing, resealWith } from './encryption.test-support.ts'
@@ -128,6 +129,19 @@ test('open() refuses a missing or wrong key', async () => {
   await expect(use(k2)).rejects.toThrow(/uses the encryption key "k1", but this process does not have it/)
   await expect(use(k2.replace('k2', 'k1'))).rejects.toThrow(/has another key under that id/)
   await use(`# newest first\r\n${k2}\r\n${k1}\r\n`)
+})
+
+test('a client on a bare store takes the keys of the environment, and writes nothing without them', async () => {
+  const owner = await open('memory:')
+  const bare = asStored(owner.raw)
+  vi.stubEnv('ALTHING_ENCRYPTION_KEYS', k1)
+  const keyed = new Althing(bare, owner.world)
+  vi.unstubAllEnvs()
+  await keyed.store.put('a', 'SECRET')
+  expect(await keysShowing(bare)).toEqual([])
+  const keyless = new Althing(bare, { ...owner.world, logger: { log() {} } })
+  await expect(keyless.store.put('b', 'SECRET')).rejects.toMatchObject(denied)
+  await Promise.all([keyed.close(), keyless.close(), owner.close()])
 })
 
 test.each([

@@ -87,7 +87,7 @@ function table(setUps: readonly DeclaredSetUp[], columns: readonly Column[]): st
 }
 
 function cellsOf({ engine, setUps, cells }: Row): readonly string[] {
-  return [setUps.length === 0 ? engine : `${engine}, ${setUps.join('; ')}`, ...cells]
+  return [setUps.length === 0 ? engine : `${engine}, ${setUps.join('; or ')}`, ...cells]
 }
 
 function lines([titles = [], ...rows]: readonly (readonly string[])[]): string {
