@@ -10,7 +10,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Two nodes are leader in the same election term, so their data may diverge'
-          description: 'This must never happen. Stop all writers, take a backup of each node, and compare the backups. Run althing doctor to see which nodes are affected.'
+          description: 'This must never happen. Stop all writers, copy the data folder of each node, and run althing check replicas.'
           runbook_url: 'docs/operations/runbook.md#althingtwoleaders'
       - alert: AlthingReplicasDiffer
         expr: max by (cluster) (althing_replicas_unsound) > 0

@@ -17,7 +17,7 @@ export const readyRules: readonly AlertRule[] = [
     ...finding('elections', 'problem'),
     summary: 'Two nodes are leader in the same election term, so their data may diverge',
     advice:
-      'This must never happen. Stop all writers, take a backup of each node, and compare the backups. Run althing doctor to see which nodes are affected.',
+      'This must never happen. Stop all writers, copy the data folder of each node, and run althing check replicas.',
   },
   {
     name: 'AlthingReplicasDiffer',

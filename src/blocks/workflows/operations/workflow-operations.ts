@@ -458,7 +458,7 @@ export const operations = {
   ),
   skip: action(
     'skip',
-    'skip the step or compensation that a workflow has stopped at, after you have done its work by hand',
+    'skip the step or compensation that a workflow has stopped at, so that you can do its work by hand',
   ),
   skipStep: action(
     'skip',
