@@ -6,7 +6,7 @@
 //
 // So a command never turns encryption on for the applications behind their back.
 import { detached } from '../base/async-context.ts'
-import { type AlthingError, ifError, isAlthingError, refusal } from '../contracts/errors.ts'
+import { type AlthingError, ifError, isAlthingError, refusal, unchanged } from '../contracts/errors.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { changeKeysInUse, keyRecordKey, type KeysInUse, readKeysInUse } from './key-record.ts'
@@ -76,7 +76,7 @@ export class KeyCheck {
     const { role } = this.#options
     const isFresh = role === 'application' || !this.#isOlderThan(recheckMs[role])
     if (this.#inUse !== undefined && isFresh) return undefined
-    return this.check({ signal: call?.signal, timeoutMs: call?.timeoutMs })
+    return this.check({ signal: call?.signal, timeoutMs: call?.timeoutMs }).catch(unchanged)
   }
 
   /** The key for a new value, or `undefined` to write it plain. Throws if this client must not write values. */
