@@ -97,7 +97,7 @@ export class PageStream implements PassWatcher {
     this.#output.add({ ...chunk, messageId: this.#messageId })
   }
 
-  /** Every replay gives the message this id. */
+  /** Every replay gives the message this id. The application's ids may differ, so they are stored first. */
   #hasDefaultId(chunk: Chunk): boolean {
     return chunk.type === 'start' && chunk.messageId === this.#defaultId
   }

@@ -84,6 +84,7 @@ async function call(
   const name = digestOf([checkpoint_ns, outerCall, tool.name, JSON.stringify(input)])
   const counted = `${name} ${getConfig()?.executionInfo?.nodeAttempt}`
   task.counts.set(counted, (task.counts.get(counted) ?? 0) + 1)
+  // The result has its own record. As a pending write of LangGraph, it would make the node look finished.
   const key = `t/${name.slice(0, 32)}.${task.counts.get(counted)}`
   // LangGraph matches interrupts, tasks and subgraphs by their order, so tools must start in theirs.
   const turn = Promise.all([attempt.recall(key), task.turn])

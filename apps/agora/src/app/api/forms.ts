@@ -65,7 +65,11 @@ export const connectForm = z.object({
     .optional(),
 })
 
-/** The headers of `GET /link`. */
+/**
+ * The headers of `GET /link`. To resume a link, a client reconnects with the same secret in `x-link-session`,
+ * and gives the number of pushes received, counting each once for each recipient. If the reply has
+ * `x-link-resumed: true`, the missed pushes follow.
+ */
 export const linkForm = z.object({
   'x-link-session': z.string().min(limits.tokenLengthMin).max(limits.maxTokenLength).optional(),
   'x-link-pushes': wholeHeader.default(0),
