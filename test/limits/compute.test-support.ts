@@ -123,12 +123,8 @@ const actorKinds = table(simulated, [
 ])
 
 /** A saga is parked at its limits. This turns the reason into an error. */
-const runSaga = async (
-  { transactions, world }: Althing,
-  count: number,
-  each: (saga: WorkflowContext, name: string) => Promise<unknown>,
-) => {
-  const flow = transactions.open('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`))))
+async function runUnlessParked({ transactions, world }: Althing) {
+  const flow = transactions.open('a')
   const { id } = await flow.start(null)
   for (;;) {
     const [{ endMs, parked } = {}] = (await transactions.search()).runs
@@ -136,6 +132,14 @@ const runSaga = async (
     if (endMs !== undefined) return await flow.result(id)
     await pause(world, 50)
   }
+}
+const runSaga = (
+  app: Althing,
+  count: number,
+  each: (saga: WorkflowContext, name: string) => Promise<unknown>,
+) => {
+  app.transactions.open('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`))))
+  return runUnlessParked(app)
 }
 const runSteps = (app: Althing, count: number, result: unknown) =>
   runSaga(app, count, (saga, name) => saga.step(name, () => result))
@@ -197,9 +201,10 @@ const transactions = table(simulated, [
   ),
   limit(
     'starts of an interrupted step',
-    { max: 25, isCostly: true },
-    refused('failed', 'interrupted 25 times'),
-    ({ simulation, transactions }, n) => {
+    { max: 5, isCostly: true },
+    refused('failed', 'its process died 5 times'),
+    (app, n) => {
+      const { simulation } = app
       const startWorker = (i: number): void => {
         const worker = simulation.process(`worker${i}`, async (world) => {
           const die = () => {
@@ -213,7 +218,7 @@ const transactions = table(simulated, [
         })
       }
       startWorker(1)
-      return transactions.open('a').run(null)
+      return runUnlessParked(app)
     },
   ),
   limit(
