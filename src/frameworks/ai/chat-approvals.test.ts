@@ -183,6 +183,24 @@ describe.each(ways)('with the conversation from %s', (way) => {
       expect([shop.heard, shop.results(), new Set(shop.paid).size]).toEqual([['receipt'], ['receipt'], 1])
     }))
 
+  test('a crash as the payment starts is survived, although the MCP server is down in the replay', () =>
+    simulate(async (app, bed) => {
+      const shop = shopOf(way)
+      const first = bed.spawn('first', async (own) => {
+        const { page } = shop.open(own)
+        await page.sendMessage({ text: 'pay' })
+        await approve(page)
+      })
+      while (shop.paid.length === 0) await sleep(app.world, 1)
+      first.crash()
+      shop.mcp = 'down'
+      const { wait } = shop.open(app)
+      await wait(45)
+      shop.mcp = 'up'
+      await wait(300)
+      expect([shop.results(), new Set(shop.paid).size]).toEqual([['receipt'], 1])
+    }))
+
   test.each(['approval-requested', 'approval-responded'])(
     'a page that still has %s does not take the result back, however often it writes',
     (state) =>

@@ -148,8 +148,9 @@ export class Activity {
     const { isFresh, isRedelivered, lifecycle, record } = this.#deps.journal
     const isRunAsStarted =
       isFresh && !isRedelivered && !lifecycle.hasUnsavedChanges && record.replay.patches === undefined
-    // After a crash, a rollback or a replay must find a step that has a compensation or `args`.
-    const mustBeKnown = this.step.undo !== undefined || this.step.sent !== undefined
+    // After a crash, a rollback or a replay must find a step that has a compensation or `args`, or is a tool's.
+    const { undo, sent, effect } = this.step
+    const mustBeKnown = undo !== undefined || sent !== undefined || effect === 'external'
     return isRunAsStarted && !mustBeKnown && this.options.isRepeatable === true
   }
 
