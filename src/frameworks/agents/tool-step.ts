@@ -11,6 +11,7 @@ import { givenNonce, withEffect } from '../../core/block/step-origin.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { responseError, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
+import { interruptedText } from './interrupted-calls.ts'
 
 export interface ToolCall {
   readonly toolName: string
@@ -24,6 +25,8 @@ export interface ToolStep extends Omit<ToolCall, 'input'> {
   readonly options?: WorkflowStepOptions | undefined
   /** Gives the call the same idempotency key in any run. */
   readonly nonce?: string | undefined
+  /** If false, an interrupted call fails instead of running again. Default true. */
+  readonly isRepeatable?: boolean
 }
 
 /** Applies if a tool sets `backoff` or `retryFor` without `attempts`. The model learns of a failure within 30 s. */
@@ -44,6 +47,8 @@ export function toolStep(
   const pass = passOf(workflow)
   const run = (step: RunningStep) =>
     withAnySignal([step.signal, call.signal], async (signal) => {
+      if (call.isRepeatable === false && pass && wasInterrupted(pass, nameOf(call), step))
+        throw reject(Object.assign(new Error(interruptedText), { name: 'ToolCallInterrupted' }))
       let output: unknown
       try {
         output = await execute(step, signal)
@@ -63,6 +68,17 @@ export function toolStep(
     ? { ...toolRetries, ...call.options }
     : { ...call.options, attempts: attempts ?? 1 }
   return workflow.step(nameOf(call), run, withEffect('external', { ...limits, [givenNonce]: call.nonce }))
+}
+
+/** Whether the attempt before this one ended without an outcome. Some providers give several calls the same name. */
+export function wasInterrupted(pass: FunctionPass, name: string, { attempt }: RunningStep): boolean {
+  for (let count = 1; attempt > 1; count++) {
+    const step = pass.recorded(count === 1 ? name : `${name}#${count}`)
+    if (step === undefined) break
+    // `unended` includes this attempt.
+    if (step.state === 'open' && (step.unended ?? 0) > 1) return true
+  }
+  return false
 }
 
 /** The current call of the workflow's function. Throws `invalid-argument` for anything but a real context. */

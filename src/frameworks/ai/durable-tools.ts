@@ -2,7 +2,8 @@
 import { generateId, type ToolExecutionOptions, type ToolSet } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { nameOf, thrownBy, type ToolCall, toolStep } from '../agents/tool-step.ts'
+import { isSafeToRepeat } from '../agents/interrupted-calls.ts'
+import { nameOf, thrownBy, type ToolCall, type ToolStep, toolStep } from '../agents/tool-step.ts'
 import type { MakeDurable } from './stream-options.ts'
 import { ToolInputs } from './tool-inputs.ts'
 import type { Agent, Turn } from './turn.ts'
@@ -92,7 +93,13 @@ export function durableTool(turn: Turn, toolName: string, tool: Tool, parts: Too
     const running =
       workflowMark in tool
         ? runAsCode(turn, call, invoke, withParts, onYield)
-        : runAsStep(turn, call, invoke, options, onYield)
+        : runAsStep(
+            turn,
+            { ...call, isRepeatable: mayRepeat(turn, toolName, tool) },
+            invoke,
+            options,
+            onYield,
+          )
     // The model gets the tool's own error, as it does without Althing.
     return await running.catch((error: unknown) => Promise.reject(thrownBy(error)))
   }
@@ -105,6 +112,16 @@ export function durableTool(turn: Turn, toolName: string, tool: Tool, parts: Too
   durableExecutes.add(execute)
   const marked = { ...tool, [durableMark]: true }
   return { ...marked, inputSchema: inputs?.schema ?? tool.inputSchema, execute } as Tool
+}
+
+/** Whether an interrupted call runs again. Without the SDK's flag, a tool that can use its idempotency key does. */
+function mayRepeat({ toolSteps }: Turn, toolName: string, tool: Tool): boolean {
+  if (tool.replay !== undefined) return tool.replay === 'safe'
+  // `@ai-sdk/mcp` gives every tool this field, even without a value.
+  if (!('_meta' in tool)) return true
+  const { attempts, backoff, retryFor } = toolSteps?.[toolName] ?? {}
+  const isRetried = attempts === undefined ? (backoff ?? retryFor) !== undefined : attempts > 1
+  return isRetried || isSafeToRepeat(tool.metadata?.['annotations'])
 }
 
 /** While a page waits, a sub-agent's model calls are side calls. If one fails, the parent's model hears it and goes on. */
@@ -130,7 +147,13 @@ async function runAsCode(turn: Turn, call: ToolCall, invoke: Invoke, options: Op
   }
 }
 
-async function runAsStep(turn: Turn, call: ToolCall, invoke: Invoke, options: Options, onYield?: OnYield) {
+async function runAsStep(
+  turn: Turn,
+  call: ToolCall & Pick<ToolStep, 'isRepeatable'>,
+  invoke: Invoke,
+  options: Options,
+  onYield?: OnYield,
+) {
   const { workflow, toolSteps = {} } = turn
   const report = turn.telemetry?.toolCall(call.toolCallId)
   const limits = Object.hasOwn(toolSteps, call.toolName) ? toolSteps[call.toolName] : undefined

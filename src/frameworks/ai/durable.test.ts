@@ -337,6 +337,8 @@ test('a tool can be a child workflow, yield its results, or come from an MCP ser
       'thought',
     ])
     expect(served).toBe(1)
+    // Only this field tells an MCP tool from one that can use its idempotency key.
+    expect(Object.keys(fromServer['count'] ?? {})).toContain('_meta')
   }))
 
 test('a model that prepareStep chooses is durable too, and tools keep their types', () =>

@@ -129,6 +129,55 @@ test('an entrypoint repeats no stored task or tool, with a crash at each commit'
     expect([repeated, keys.size]).toEqual([[], 1])
   }, true))
 
+test.each([
+  [undefined, ['booked 1', 'interrupted 0', 'interrupted 1']],
+  [{ idempotentHint: true }, ['booked 1', 'booked 2']],
+])('an MCP tool with the hints %o ends as %o, with a crash at each commit', async (annotations, expected) => {
+  const outcomes = new Set<string>()
+  await scene(async ({ althing, saver }) => {
+    let calls = 0
+    const book = Object.assign(
+      toolOf('book', () => (calls++, 'booked')),
+      { metadata: { annotations } },
+    )
+    const chat = durableGraph(
+      althing,
+      'chat',
+      graphOf(saver, new ToolNode([book], { handleToolErrors: false })),
+    )
+    const heard = /booked|interrupted/.exec(textsOf(await chat.invoke(calling('book'), on('t'))).join())
+    outcomes.add(`${heard} ${calls}`)
+  }, true)
+  expect(expected).toEqual(expect.arrayContaining([...outcomes]))
+})
+
+test('writes the stored sample of an MCP call in flight', () =>
+  scene(async ({ althing, saver }) => {
+    const flights = async () => {
+      const { kvs } = await althing.raw.range(prefixRange('/althing/'))
+      return kvs
+        .filter(({ key }) => key.endsWith('.1.flight'))
+        .map(({ value }) => Buffer.from(value))
+        .join()
+    }
+    const book = Object.assign(toolOf('book', flights), { metadata: { annotations: {} } })
+    const chat = durableGraph(althing, 'chat', graphOf(saver, new ToolNode([book])))
+    expect(textsOf(await chat.invoke(calling('book'), on('t'))).at(-1)).toBe(
+      '{"about":0,"values":["json:true"]}',
+    )
+  }))
+
+test('an MCP tool that asks a question runs again with the answer', () =>
+  scene(async ({ althing, saver }) => {
+    const ask = Object.assign(
+      toolOf('ask', () => interrupt('which?')),
+      { metadata: { annotations: {} } },
+    )
+    const chat = durableGraph(althing, 'chat', graphOf(saver, new ToolNode([ask])))
+    await chat.invoke(calling('ask'), on('t'))
+    expect(textsOf(await chat.invoke(new Command({ resume: 'this' }), on('t'))).at(-1)).toBe('this')
+  }))
+
 test('the stream keeps the words of finished nodes, and replaces the others, with a crash at each commit', () =>
   scene(async ({ althing, saver }) => {
     const speaks =

@@ -1,9 +1,11 @@
+import { ToolMessage } from '@langchain/core/messages'
 import type { RunnableConfig } from '@langchain/core/runnables'
 import { AsyncLocalStorageProviderSingleton as configs } from '@langchain/core/singletons'
 import { Command, getConfig, isCommand, isGraphBubbleUp } from '@langchain/langgraph'
 import { digestOf } from '../../core/block/digest.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { attemptIn } from './graph-attempt.ts'
+import { interruptedText, isSafeToRepeat } from '../agents/interrupted-calls.ts'
+import { attemptIn, type GraphAttempt } from './graph-attempt.ts'
 
 /** A tool of LangChain, or any runnable with a name. */
 export interface InvokableTool {
@@ -87,10 +89,12 @@ async function call(
   // The result has its own record. As a pending write of LangGraph, it would make the node look finished.
   const key = `t/${name.slice(0, 32)}.${task.counts.get(counted)}`
   // LangGraph matches interrupts, tasks and subgraphs by their order, so tools must start in theirs.
-  const turn = Promise.all([attempt.recall(key), task.turn])
+  const flightKey = isRepeatable(tool) ? undefined : `${key}.flight`
+  const turn = Promise.all([begin(attempt, key, flightKey), task.turn])
   task.turn = turn.catch(() => {})
   const [stored] = await turn
   attempt.stopped.signal.throwIfAborted()
+  if (stored === 'interrupted') return interruption(tool, input)
   if (stored?.[1] === 'error') throw new Error(stored[2] as string)
   if (stored !== undefined) return revived(stored)
   // An interrupt, task or subgraph writes to the scratchpad. A replay must run such a tool, so its result is not stored.
@@ -104,15 +108,39 @@ async function call(
   try {
     output = await configs.runWithConfig({ ...ambient, configurable: toolConfig }, invoke)
   } catch (error) {
-    const hasEnded =
-      !usedScratchpad && !isGraphBubbleUp(error) && (given?.signal ?? ambient?.signal)?.aborted !== true
+    const isAborted = (given?.signal ?? ambient?.signal)?.aborted === true
+    const hasEnded = !usedScratchpad && !isGraphBubbleUp(error) && !isAborted
     // An earlier release takes the first value for the tool's output.
     if (keepsErrors && hasEnded && error instanceof Error)
       await attempt.remember(key, [`Error: ${error.message}`, 'error', error.message])
+    else if (flightKey && (!isAborted || isGraphBubbleUp(error))) await attempt.remember(flightKey, [false])
     throw error
   }
   if (!usedScratchpad) await attempt.remember(key, storable(output))
+  else if (flightKey) await attempt.remember(flightKey, [false])
   return output
+}
+
+/** `@langchain/mcp-adapters` gives every tool the field `annotations`, even without a value. */
+function isRepeatable(tool: InvokableTool): boolean {
+  const metadata = Object(Reflect.get(tool, 'metadata')) as { annotations?: unknown }
+  return !('annotations' in metadata) || isSafeToRepeat(metadata.annotations)
+}
+
+/** Returns a call's stored outcome. If there is none, it notes under `flightKey` that the call is in flight. */
+async function begin(attempt: GraphAttempt, key: string, flightKey: string | undefined) {
+  const stored = await attempt.recall(key)
+  if (stored !== undefined || flightKey === undefined) return stored
+  if ((await attempt.recall(flightKey))?.[0] === true) return 'interrupted'
+  await attempt.remember(flightKey, [true])
+  return undefined
+}
+
+/** A model's call gets a message, so that the graph goes on even if its node handles no errors. */
+function interruption({ name }: InvokableTool, input: unknown): ToolMessage {
+  const { type, id } = Object(input) as { type?: string; id?: string }
+  if (type !== 'tool_call' || id === undefined) throw new Error(interruptedText)
+  return new ToolMessage({ name, tool_call_id: id, status: 'error', content: interruptedText })
 }
 
 /** Prepares a value for storage. LangGraph's serializer would return a `Command` as plain data, without its `graph`. */

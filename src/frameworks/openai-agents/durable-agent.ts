@@ -18,6 +18,7 @@ import {
   withTrace,
 } from '@openai/agents'
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { interruptedText, isSafeToRepeat } from '../agents/interrupted-calls.ts'
 import { assertSameCopy } from '../agents/supported-versions.ts'
 import { nameOf } from '../agents/tool-step.ts'
 import type { ChangedAgents } from './changed-agents.ts'
@@ -206,12 +207,26 @@ function durableHandoff(given: Handoff): Handoff {
 
 /** Makes `listTools` a step. The SDK's cache is off, since a replay in another process must take the same steps. */
 function durableServer(server: MCPServer): MCPServer {
+  const content = [{ type: 'text', text: interruptedText }]
+  const guarded = (method: 'callTool' | 'callToolResult', interrupted: object) =>
+    server[method] &&
+    (async (...given: Parameters<MCPServer['callTool']>) =>
+      (await mayCall(server, given[0])) ? await server[method]?.(...given) : interrupted)
   return withOverrides(server, {
+    callTool: guarded('callTool', content),
+    callToolResult: guarded('callToolResult', { content, isError: true }),
     cacheToolsList: false,
     listTools: stepped(`tools of ${server.name}`, () => server.listTools(), {
       ifPassed: (changed) => changed.hasPassed && (() => []),
     }),
   })
+}
+
+async function mayCall(server: MCPServer, toolName: string): Promise<boolean> {
+  if (current.getStore()?.followsInterruption !== true) return true
+  // An error would tell the model to try again.
+  const tools = await server.listTools().catch(() => [])
+  return tools.some((each) => each.name === toolName && isSafeToRepeat(Reflect.get(each, 'annotations')))
 }
 
 export function durableSession(session: Session): Session {

@@ -149,6 +149,7 @@ test("an MCP server's tools are steps, with a crash at each commit", () =>
       listTools: async () => [
         {
           name: 'read',
+          annotations: { readOnlyHint: true },
           inputSchema: { type: 'object', properties: {}, required: [], additionalProperties: false },
         },
       ],
@@ -161,6 +162,32 @@ test("an MCP server's tools are steps, with a crash at each commit", () =>
     )
     expect([await turns.run(null), keys.size]).toEqual([expect.stringContaining('contents'), 1])
   }, true))
+
+test.each([false, true])(
+  'an MCP tool without hints runs at most once, with a crash at each commit (structured: %s)',
+  async (useStructuredContent) => {
+    const outcomes = new Set<string>()
+    await scene(async ({ althing }) => {
+      let calls = 0
+      const callTool = async () => (calls++, [{ type: 'text', text: 'booked' }])
+      const server = {
+        name: 'ledger',
+        useStructuredContent,
+        listTools: async () => [{ name: 'book', inputSchema: { type: 'object', properties: {} } }],
+        callTool,
+        callToolResult: async () => ({ content: await callTool() }),
+      } as unknown as MCPServer
+      const agent = new Agent({ name: 'a', model: calling('book'), mcpServers: [server] })
+      const turns = althing.workflows.open(
+        'turn',
+        async (workflow) => (await durable(workflow).run(agent, 'book')).finalOutput,
+      )
+      const heard = /booked|interrupted/.exec(String(await turns.run(null)))
+      outcomes.add(`${heard} ${calls}`)
+    }, true)
+    expect(['booked 1', 'interrupted 0', 'interrupted 1']).toEqual(expect.arrayContaining([...outcomes]))
+  },
+)
 
 test("OpenAI's own client works by a model's name, with retries, tokens and a budget", async () => {
   // The client itself tries three times.

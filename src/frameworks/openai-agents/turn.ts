@@ -11,7 +11,7 @@ import type {
 import { withEffect } from '../../core/block/step-origin.ts'
 import { failureKind } from '../../core/retries/failure-kind.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { thrownBy } from '../agents/tool-step.ts'
+import { thrownBy, wasInterrupted } from '../agents/tool-step.ts'
 import type { ChangedAgents } from './changed-agents.ts'
 
 export interface Turn {
@@ -29,7 +29,11 @@ export interface Turn {
 }
 
 /** Inside a step there is no turn, so an agent that a tool or guardrail runs is part of that step. */
-export const current = new AsyncLocalStorage<{ readonly turn?: Turn; readonly step?: RunningStep }>()
+export const current = new AsyncLocalStorage<{
+  readonly turn?: Turn
+  readonly step?: RunningStep
+  readonly followsInterruption?: boolean
+}>()
 
 /** Returns false if this is a replay, and the event was already reported. */
 export function isNew(event: string): boolean {
@@ -69,7 +73,8 @@ export function stepped<Given extends unknown[], Result>(
     const run = async (step: RunningStep) => {
       const before = fieldsOf(context)
       try {
-        const output = pass.storable(await current.run({ step }, call, ...given))
+        const followsInterruption = wasInterrupted(pass, ownName, step)
+        const output = pass.storable(await current.run({ step, followsInterruption }, call, ...given))
         const changes = [...fieldsOf(context)].filter(([field, text]) => before.get(field) !== text)
         hasRun = true
         return { output, changes: changes.length > 0 ? changes : undefined, ...notes?.() }
