@@ -38,6 +38,8 @@ export interface WorkWait {
   begin(call: AwaitedCall, onDrain: () => void): EndWait
   /** False if a serverless call would end before the work does. `isAtCheckpoint`: a stop now would repeat nothing. */
   hasTimeLeft(isAtCheckpoint?: boolean): boolean
+  /** Reads whether the run was terminated. To its step, that looks like any other loss of the job. */
+  wasTerminated?(): Promise<boolean>
 }
 
 export interface WithWorkWait {

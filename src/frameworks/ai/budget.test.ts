@@ -1,8 +1,8 @@
 import { createAnthropic } from '@ai-sdk/anthropic'
 import { convertToModelMessages, generateText, isStepCount, jsonSchema, streamText, tool } from 'ai'
 import { expect, onTestFinished, test } from 'vitest'
-import { Althing, open } from '../../blocks/althing.ts'
-import { simulate } from '../../core/block/test-bed.test-support.ts'
+import { Althing, clientOn, open } from '../../blocks/althing.ts'
+import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { ChatPage } from './chat-page.test-support.ts'
 import { answerWith } from './chat-scene.test-support.ts'
 import { durable, openChat, type RetryNotice } from './index.ts'
@@ -95,3 +95,52 @@ test.each([
     expect([page.error?.message, [...heard]]).toEqual([error, notices])
   }),
 )
+
+/** A chat whose model falls silent after a word. Its quota pays for two estimates of a little over 500 tokens. */
+function stoppableChat({ store, world }: App, serverless?: object) {
+  const { althing } = clientOn({ store, world: { ...world, logger: { log() {} } } }, 'althing', {
+    serverless,
+  })
+  const model = modelOf(async function* () {
+    yield* text('Hel').slice(0, 2)
+    await sleep(world, 20_000)
+  })
+  const perKey = { tokens: 1_000, every: '1d', exceeded: 'fail' } as const
+  const budget = althing.resilience.budget('model', { tokens: 1e6, perKey })
+  const chat = openChat(althing, 'chat', { budget, answer: answerWith(model) })
+  const send = () =>
+    void new ChatPage((request) => chat.handle(request, { user: 'ada' })).sendMessage({ text: 'hi' })
+  return { althing, chat, model, send }
+}
+
+test.for(['Stop', 'the next message'])('a call that %s ends is charged to the quota', (cause) =>
+  simulate(async (app) => {
+    const { chat, model, send } = stoppableChat(app)
+    for (let turn = 0; turn < 5; turn++) {
+      send()
+      await sleep(app.world, 3_000)
+      if (cause === 'Stop') await chat.stop('ada', 'chat-1')
+    }
+    expect(model.doStreamCalls).toHaveLength(2)
+  }),
+)
+
+test('a stopped call is charged before its serverless invocation ends', () =>
+  simulate(async (app, bed) => {
+    const { chat, send } = stoppableChat(app, {})
+    let calls = 0
+    for (let turn = 0; turn < 5; turn++) {
+      send()
+      await sleep(app.world, 1_000)
+      const invocation = bed.spawn(`invocation-${turn}`, async (each) => {
+        const { althing, model } = stoppableChat(each, {})
+        await althing.work({ timeout: '50s' })
+        calls += model.doStreamCalls.length
+        invocation.crash()
+      })
+      await sleep(app.world, 3_000)
+      await chat.stop('ada', 'chat-1')
+      await sleep(app.world, 60_000)
+    }
+    expect(calls).toBe(2)
+  }))

@@ -49,11 +49,13 @@ export class CallWait {
   }
 
   /** Whether the caller has cancelled the call. A lost lease, a timeout or a shutdown is no cancellation. */
-  get isCancelled(): boolean {
+  async wasCancelled(): Promise<boolean> {
     const { during, signal } = this.#options
-    return during?.signal.aborted === true
-      ? isAlthingError(during.signal.reason, 'aborted')
-      : signal?.aborted === true
+    if (during?.signal.aborted !== true) return signal?.aborted === true
+    const reason: unknown = during.signal.reason
+    if (isAlthingError(reason, 'aborted')) return true
+    if (isAlthingError(reason, 'closed')) return false
+    return (await this.work?.wasTerminated?.().catch(() => false)) === true
   }
 
   get signal(): AbortSignal {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { failureKind } from '../../../core/retries/failure-kind.ts'
 import { refusalIn, refusalWait } from '../../../core/retries/refusal-wait.ts'
 import { Althing } from '../../althing.ts'
@@ -69,6 +70,22 @@ test.for([
     expect(await use(budget, 1)).toBe(next)
   }),
 )
+
+test("a terminated run's call uses its estimate", () =>
+  simulate(async (app) => {
+    const budget = budgetOf(app)
+    const runs = new Althing(app.store, app.world).workflows.open('ask', (workflow) =>
+      workflow.step('call', (step) =>
+        budget.run({ tokens: 1_001, during: step }, () =>
+          untilAborted(sleep(app.world, 60_000), step.signal),
+        ),
+      ),
+    )
+    await runs.start(null, { id: '1' })
+    await sleep(app.world, 5_000)
+    await runs.terminate('1')
+    expect(await use(budget, 1)).toBe('quota')
+  }))
 
 test("our own guess at a model call's tokens never keeps a key from the rest of its quota", () =>
   simulate(async (app) => {

@@ -128,13 +128,12 @@ export class SharedBudget {
     if (options.during !== undefined) this.#midway.add(options.during)
     const addUsage = this.#window.begin(key, cost[0], clock.monotonicMs(), this.#bounds.everyMs)
     let used: number | undefined
-    let unreportedTokens = estimate.tokens
+    let hasFailed = false
     const onFailure = (failure: unknown): void => {
       const { isThrottled, retryAfterMs = defaultPauseMs } = judgeFailure(failure)
       if (isThrottled) this.#throttle(retryAfterMs)
       if (isThrottled) used ??= 0
-      // A provider's or a worker's trouble must not use up a customer's quota. But stopping a reply does not make it free.
-      if (!wait.isCancelled) unreportedTokens = 0
+      hasFailed = true
     }
     try {
       const call = { used: (tokens: number) => void (used = wholeNumber('tokens', tokens, 0, 1e12)) }
@@ -148,7 +147,9 @@ export class SharedBudget {
       const tokens = used ?? estimate.tokens
       addUsage(tokens - cost[0])
       this.link.correct(waiter, [tokens - cost[0], 0], weightOf([tokens, 1], sizes) - waiter.weight)
-      const quotaTokens = used ?? unreportedTokens
+      // A provider's or a worker's trouble must not use up a customer's quota. But stopping a reply does not make it free.
+      const isFree = used === undefined && hasFailed && (quota === undefined || !(await wait.wasCancelled()))
+      const quotaTokens = isFree ? 0 : tokens
       if (quotaTokens > 0) history.noteUse(quotaTokens)
       // Await this, so that the quota is settled before the caller stores the result.
       if (quota !== undefined) await quota.settle(estimate.tokens, quotaTokens)

@@ -220,7 +220,7 @@ export class AttemptRunner {
   /** Lets a step wait for a resilience budget. Meanwhile its timeouts pause, and other runs may use its worker slot. */
   #workWaitOf(activity: Activity, attempt: Attempt): WorkWait {
     const { step, work, options } = activity
-    const { journal, definition, task } = this.#deps
+    const { journal, definition, task, pass } = this.#deps
     const { record } = journal
     return {
       key: shareKeyOf(record, true),
@@ -233,6 +233,11 @@ export class AttemptRunner {
       hasTimeLeft: (isAtCheckpoint = false) =>
         journal.world.shifts?.admits({ ...shiftWorkOf(record, activity), hasBegun: !isAtCheckpoint }) !==
         false,
+      async wasTerminated() {
+        if (!(await pass.hasRunEnded())) return false
+        const head = await journal.parts.runs.head(journal.path)
+        return head === undefined || head.record.status.state === 'terminated'
+      },
       begin(call, onDrain) {
         const texts = [record.input.text, ...record.steps.map(({ result }) => result)]
         const weight = waiterWeight(call, sum(texts.map((text) => text?.length ?? 0)))
