@@ -1,6 +1,6 @@
 // The samples were recorded from this chat. `chat-turns` has an answer that waits for an approval and for its save, and a
-// queued message of the server behind it. `chat-approved-call` has a message that waits for an approved call. Never edit
-// them.
+// queued message of the server behind it. `chat-approved-call` has a message that waits for an approved call.
+// `chat-late-answers` has two turns that were parked by a quota, and whose page has neither answer. Never edit them.
 import { readFileSync } from 'node:fs'
 import { convertToModelMessages, jsonSchema, streamText, tool, type UIMessage } from 'ai'
 import { expect, test } from 'vitest'
@@ -71,4 +71,17 @@ test('a stored chat with an unsaved answer and a queued message goes on', () =>
       'Never mind',
       '4',
     ])
+  }))
+
+test('a stored chat restores the answers that its page has missed', () =>
+  simulate(async (app) => {
+    await restore(app, 'chat-late-answers')
+    let saved: UIMessage[] = []
+    const chat = chatOf(app, (messages) => (saved = messages))
+    const messages = ['Df50j8pKrqmyIarh', 'Wc5ysID3Z7i1EOce'].map(
+      (id): UIMessage => ({ id, role: 'user', parts: [{ type: 'text', text: 'late' }] }),
+    )
+    const page = new ChatPage((request) => chat.handle(request, { user: 'ada' }), { messages })
+    await page.sendMessage({ text: 'And now?' })
+    expect(saved.flatMap(outline)).toEqual(['late', 'Re late.', 'late', 'Re late.', 'And now?', '5'])
   }))

@@ -11,6 +11,7 @@ import { type ChatState, shortDigest } from './chat-state.ts'
 import { type ChatNews, withMessages } from './conversation.ts'
 import {
   currentOf,
+  hasLateAnswer,
   isActive,
   isOpen,
   type ListedTurn,
@@ -98,6 +99,32 @@ export class ChatHistory {
     return result
   }
 
+  /**
+   * Restores the answers that a page has missed, since its conversation may replace the saved one. The page lacks them
+   * until it reloads, so each turn passes their ids on.
+   */
+  async withMissedAnswers(sent: UIMessage[], current: ListedTurn | undefined) {
+    const messages = [...sent]
+    const missed: string[] = []
+    const ids = new Set(current?.missed)
+    const isCutOff = sent.some((each) => each.id === current?.answer && isStreaming(each))
+    if (current !== undefined && (isCutOff || hasLateAnswer(current))) ids.add(current.answer as string)
+    const record = current && ids.size > 0 ? await this.#parts.records.read(current.id) : undefined
+    const known = record ? withMessages(record.request.messages, [record.answer]) : []
+    for (const [index, answer] of known.entries()) {
+      if (!ids.has(answer.id)) continue
+      const at = messages.findIndex(({ id }) => id === answer.id)
+      const copy = messages[at]
+      const next = messages.findIndex(({ id }) => id === known[index - 1]?.id) + 1
+      // The last message is the request itself. If that is the answer's question, it asks for another answer.
+      if (copy === undefined && next > 0 && messages[next]?.role === 'user') messages.splice(next, 0, answer)
+      else if (copy && copy !== sent.at(-1) && isPartOf(copy, answer)) messages[at] = answer
+      else continue
+      missed.push(answer.id)
+    }
+    return { messages, missed: missed.length > 0 ? missed : undefined }
+  }
+
   async news(list: TurnList): Promise<ChatNews<UIMessage>> {
     const current = currentOf(list)
     const begun = list.filter((turn) => isOpen(turn) && turn.state !== 'waiting')
@@ -180,4 +207,12 @@ function isAwaitedIn(conversation: readonly UIMessage[], request: TurnRequest): 
   const isAsked = ({ id }: { readonly id: string }): boolean =>
     calls.some(({ state, approval }) => approval?.id === id && state.startsWith('approval-'))
   return last?.id === request.messages.at(-1)?.id && answeredIn(request).every(isAsked)
+}
+
+function isStreaming({ parts }: UIMessage): boolean {
+  return parts.some((part) => 'state' in part && part.state === 'streaming')
+}
+
+function isPartOf(copy: UIMessage, answer: UIMessage): boolean {
+  return copy.parts.length < answer.parts.length || (isStreaming(copy) && !isStreaming(answer))
 }

@@ -239,7 +239,9 @@ export class ChatPosts {
       if (reading.list.some((other) => other.id === turn.id || (isActive(other) && other.isStopped !== true)))
         return false
     }
-    const messages = loads ? request.messages.slice(-1) : await this.#conversationOf(post, reading.list)
+    const { messages, missed } = loads
+      ? { messages: request.messages.slice(-1), missed: undefined }
+      : await this.#conversationOf(post, reading.list)
     const after = loads ? undefined : reading.list.find(({ state }) => state === 'running')?.id
     const whenBusy = await this.#whenBusy(post, turn, reading.list)
     const isWhole = (!loads && (conversationOf !== undefined || messages.length > 1)) || undefined
@@ -248,9 +250,8 @@ export class ChatPosts {
       const stored = await records.newTurn(turn.id, { ...request, messages }, { loads, after }, isRetry)
       // A turn that was stopped early is still added, so that its question is saved.
       const isStopped = wasStoppedEarly(post, reading, previous) || undefined
-      if (
-        await order.add(reading, { ...turn, isStopped, isWhole }, stored, { tags: tagsOf(request), whenBusy })
-      ) {
+      const listed = { ...turn, isStopped, isWhole, missed }
+      if (await order.add(reading, listed, stored, { tags: tagsOf(request), whenBusy })) {
         // Its Stop could not wait for this save, so the POST does.
         if (isStopped) await order.retrySaves(reading.key, [turn])
         return true
@@ -266,11 +267,11 @@ export class ChatPosts {
   }
 
   /** The conversation of a chat without `loadMessages`. */
-  async #conversationOf({ request, conversationOf }: Post, list: TurnList): Promise<UIMessage[]> {
+  async #conversationOf({ request, conversationOf }: Post, list: TurnList) {
     const { records, history } = this.#parts
     const { chatId, body } = request
     const current = currentOf(list)
-    let { messages } = request
+    let { messages, missed } = await history.withMissedAnswers(request.messages, current)
     // The application may save what it gets here. Each turn passes on what it has learnt, so the current one knows all.
     if (current !== undefined && messages.slice(0, -1).some(hasOpenCall))
       messages = await records.withCallsOf(current.id, messages)
@@ -283,7 +284,8 @@ export class ChatPosts {
     }
     // Otherwise the page's own conversation counts as it is, however slow the saves are.
     const isLoaded = messages.some((message) => !sent.has(message))
-    return withClosedApprovals(isLoaded ? await history.withUnsavedAnswers(messages, list) : messages)
+    if (isLoaded) messages = await history.withUnsavedAnswers(messages, list)
+    return { messages: withClosedApprovals(messages), missed }
   }
 
   /** An edit, a regeneration or an approval never queues. */

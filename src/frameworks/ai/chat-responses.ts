@@ -9,9 +9,9 @@ import { cursorOf } from './chat-history.ts'
 import type { ChatParts } from './chat-parts.ts'
 import type { Posted } from './chat-posts.ts'
 import { turnHeader } from './conversation.ts'
-import { currentOf } from './turn-list.ts'
+import { currentOf, hasLateAnswer } from './turn-list.ts'
 
-/** A page that reconnects gets the rest of an answer that ended less than this long ago. */
+/** A page that reconnects gets the rest of an answer that ended less than this long ago, or of any late one. */
 const resumeAfterEndMs = 60_000
 /** Proxies commonly close a connection after 30 or 60 idle seconds. */
 const longPollMs = 25_000
@@ -42,7 +42,7 @@ export async function resumedResponse(parts: ChatParts, request: Request, key: s
   const isMeant = turn !== undefined && turn.id === (request.headers.get(turnHeader) ?? turn.id)
   const status = isMeant ? await order.statusOf(turn.id) : undefined
   const sinceEndMs = status?.endMs === undefined ? 0 : althing.world.clock.wallMs() - status.endMs
-  if (!isMeant || status === undefined || sinceEndMs >= resumeAfterEndMs)
+  if (!isMeant || status === undefined || (sinceEndMs >= resumeAfterEndMs && !hasLateAnswer(turn)))
     return new Response(null, { status: 204 })
   const messages = turn.continues ? ((await records.request(turn.id))?.messages ?? []) : []
   const { chunks = [] } = (await records.output(turn.id).read()) ?? {}

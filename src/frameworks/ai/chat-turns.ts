@@ -12,6 +12,7 @@ import type { ChatTurn, Resource } from './chat-options.ts'
 import { saveWaitMs } from './chat-order.ts'
 import type { ChatParts } from './chat-parts.ts'
 import { messageIdOf, streamToPage } from './durable-stream.ts'
+import type { DurableStreamOptions } from './stream-options.ts'
 import { currentOf, isOpen, isSteered, type ListedTurn, withChange } from './turn-list.ts'
 import { type Loaded, steps, type TurnInput, type TurnRequest } from './turn-records.ts'
 import { messageOf } from './ui-message.ts'
@@ -70,7 +71,7 @@ class TurnPass {
       isSteered: loads ? async () => isSteered((await state.read(this.#key)).list) : undefined,
       onApprovedResults: () => this.#stopIfOvertaken(),
     }
-    const page = { live: records.output(id), messages: request.messages, onError: options.onError }
+    const page = { live: records.output(id), messages: request.messages, onError: this.#onError }
     const chunks = await streamToPage(workflow, page, answer, hooks)
     await this.#complete(
       request,
@@ -102,6 +103,21 @@ class TurnPass {
     } catch (error) {
       reportFailure(this.#pass.world, "could not stop a chat's turn after its approved calls", error)
     }
+  }
+
+  readonly #onError: DurableStreamOptions['onError'] = (error, trouble) => {
+    if (trouble.state === 'parked' && !this.#pass.isDry) {
+      const noting = this.#noteParked()
+      this.#pass.hold(() => noting)
+    }
+    return this.#parts.options.onError?.(error, trouble) as string
+  }
+
+  async #noteParked(): Promise<void> {
+    const { id } = this.#workflow
+    await this.#parts.state
+      .change(this.#key, (list) => withChange(list, id, { wasParked: true }))
+      .catch((error) => reportFailure(this.#pass.world, "could not note that a chat's turn is parked", error))
   }
 
   #load(request: TurnRequest): Promise<Loaded> {

@@ -34,6 +34,10 @@ export interface ListedTurn {
   readonly finishesCalls?: true | undefined
   /** The id of its answer, once that is complete. */
   readonly answer?: string | undefined
+  /** True once its page was told that it is parked. That ends the page's response, although the turn goes on. */
+  readonly wasParked?: true | undefined
+  /** The ids of earlier answers that its page lacked, or had only in part. */
+  readonly missed?: readonly string[] | undefined
   /** Its answer waits for the page, as for an approval. Until this wall time, queued turns wait too. */
   readonly holdsUntilMs?: number | undefined
   /** How often its save has failed. */
@@ -58,6 +62,11 @@ const maxEarlier = 8
 
 export const isActive = ({ state }: ListedTurn): boolean => state === 'waiting' || state === 'running'
 export const isOpen = ({ state }: ListedTurn): boolean => state !== 'saved'
+
+/** Whether it has completed after its page was shown an error. */
+export function hasLateAnswer({ answer, wasParked, rerun }: ListedTurn): boolean {
+  return answer !== undefined && (wasParked === true || rerun !== undefined)
+}
 
 /** The last turn that has begun. */
 export function currentOf(list: TurnList): ListedTurn | undefined {
