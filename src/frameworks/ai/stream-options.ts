@@ -1,4 +1,5 @@
-import type { Output, streamText, ToolSet, UIMessage, UIMessageChunk } from 'ai'
+import type { Output, PrepareStepFunction, streamText, ToolApprovalConfiguration, ToolChoice } from 'ai'
+import type { ToolSet, UIMessage, UIMessageChunk } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
@@ -29,11 +30,34 @@ export interface MakeDurable {
     settings: StreamSettings<Tools, Context, Result> & { readonly experimental_transform: object },
     limits?: CallLimits,
   ): StreamSettings<Tools, Context, Result>
-  <Settings extends { readonly model: unknown }>(
-    settings: { [Field in keyof Settings]: Settings[Field] },
+  <
+    Settings extends { readonly model: unknown },
+    Tools extends ToolSet = ToolSet,
+    Context extends Record<string, unknown> = any,
+  >(
+    settings: { [Field in keyof Settings]: Settings[Field] } & ToolRules<Tools, Context>,
     limits?: CallLimits,
   ): Settings
 }
+
+/** Keeps TypeScript from widening the names of tools, and words such as `'user-approval'`, to `string`. */
+interface ToolRules<Tools extends ToolSet, Context extends Record<string, unknown>>
+  extends ToolChoices<NoInfer<Tools>> {
+  readonly tools?: Tools | undefined
+  readonly runtimeContext?: Context | undefined
+  readonly toolApproval?: ToolApprovalConfiguration<NoInfer<Tools>, NoInfer<Context>> | undefined
+  readonly prepareStep?: PrepareTools<NoInfer<Tools>, NoInfer<Context>> | undefined
+}
+
+interface ToolChoices<Tools extends ToolSet> {
+  readonly activeTools?: readonly (keyof Tools)[] | undefined
+  readonly toolChoice?: ToolChoice<Tools> | undefined
+}
+
+/** With the SDK's own result type, a returned `model` is too complex for TypeScript. */
+type PrepareTools<Tools extends ToolSet, Context extends Record<string, unknown>> = (
+  ...step: Parameters<PrepareStepFunction<Tools, Context>>
+) => ToolChoices<Tools> | undefined | PromiseLike<ToolChoices<Tools> | undefined>
 
 type StreamSettings<
   Tools extends ToolSet,
