@@ -19,6 +19,7 @@ import {
 } from './model-reply.ts'
 import { modelStep, type Provider } from './model-step.ts'
 import { ModelStream, type PartReader } from './model-stream.ts'
+import type { TimeLimits } from './time-limits.ts'
 import type { Pipe, Turn } from './turn.ts'
 
 interface Caller {
@@ -34,7 +35,7 @@ const wordless: readonly Part['type'][] = ['stream-start', 'response-metadata', 
 const durableModels = new WeakSet<object>()
 
 /** Wraps a model of the AI SDK so that each call is a workflow step, and a replay gets the stored reply. */
-export function durableModel(turn: Turn, given: LanguageModel): Model {
+export function durableModel(turn: Turn, given: LanguageModel, limits: TimeLimits): Model {
   if (durableModels.has(given as object)) return given as Model
   assertSupported('ai')
   const model = wrapLanguageModel({ model: resolveModel(given), middleware: {} })
@@ -42,9 +43,11 @@ export function durableModel(turn: Turn, given: LanguageModel): Model {
   const caller = { turn, model, silenceMs }
   const durable: Model = {
     ...model,
-    doGenerate: (request) => generate(caller, request),
+    doGenerate: (request) => generate(caller, limits.limited(request)),
     doStream: (request) =>
-      turn.pipe ? streamThrough(caller, turn.pipe, request) : streamStored(caller, request),
+      turn.pipe
+        ? streamThrough(caller, turn.pipe, limits.limited(request))
+        : streamStored(caller, limits.limited(request)),
   }
   durableModels.add(durable)
   return durable

@@ -20,6 +20,7 @@ import { realTelemetry } from './real-telemetry.ts'
 import { standInsFor } from './removed-tools.ts'
 import { retriesOf } from './side-calls.ts'
 import type { CallLimits, MakeDurable } from './stream-options.ts'
+import { parentSignals, TimeLimits, type WithParentSignals } from './time-limits.ts'
 import { type Approvals, ToolApprovals } from './tool-approvals.ts'
 import type { Agent, Turn } from './turn.ts'
 
@@ -60,7 +61,11 @@ export function makeDurable(agent: Agent): MakeDurable {
   }
 }
 
-export function durableCall(agent: Agent, prefixes: Prefixes, settings: SdkSettings): SdkSettings {
+export function durableCall(
+  agent: Agent & WithParentSignals,
+  prefixes: Prefixes,
+  settings: SdkSettings,
+): SdkSettings {
   const { pass } = agent
   if (settings.experimental_steering !== undefined) {
     const message = "experimental_steering cannot be replayed after a crash; use a chat's whenBusy: 'steer'"
@@ -78,17 +83,19 @@ export function durableCall(agent: Agent, prefixes: Prefixes, settings: SdkSetti
     callbacks,
     lateTools,
   }
-  return new CallSettings(turn).of(settings)
+  return new CallSettings(turn, new TimeLimits(pass, agent[parentSignals])).of(settings)
 }
 
 class CallSettings {
   readonly #turn: Turn & { readonly lateTools: LateTools | undefined }
   readonly #approvals: Approvals
+  readonly #limits: TimeLimits
   /** `prepareCall` often hands our own policy back. */
   readonly #policies = new Set<unknown>()
 
-  constructor(turn: Turn & { readonly lateTools: LateTools | undefined }) {
+  constructor(turn: Turn & { readonly lateTools: LateTools | undefined }, limits: TimeLimits) {
     this.#turn = turn
+    this.#limits = limits
     this.#approvals = turn.pipe === undefined ? new ToolApprovals(turn) : new PageApprovals(turn)
   }
 
@@ -105,7 +112,7 @@ class CallSettings {
       const prepared = decisions ? decisions.prepared(step.stepNumber, own, tools ?? {}, activeTools) : own
       return prepared?.model === undefined
         ? prepared
-        : { ...prepared, model: durableModel(turn, prepared.model) }
+        : { ...prepared, model: durableModel(turn, prepared.model, this.#limits) }
     }
     const prepareDurableCall: typeof prepareCall = async (call) => {
       // Give the application its own model and tools back. It may wrap them, and a step cannot run inside a step.
@@ -121,16 +128,14 @@ class CallSettings {
     // Runs of older releases have no steps for what `prepareCall` returns, and must replay that way.
     const findsLateTools = turn.pipe !== undefined || turn.pass?.findsLateTools !== false
     const durableTools = mapValues(tools ?? {}, (tool, name) => this.#tool(name, tool))
-    const model = durableModel(turn, settings.model)
+    const model = durableModel(turn, settings.model, this.#limits)
     const durableStop = stopWhen && (decisions?.stopWhen(stopWhen) ?? stopWhen)
     // The SDK prefers `telemetry`. Use the older name if we can, so one set beside these settings still wins.
     const field = settings.telemetry === undefined ? 'experimental_telemetry' : 'telemetry'
     const isEnabled = turn.telemetry !== undefined && settings[field]?.isEnabled !== false
-    const callbacks = turn.callbacks?.of(settings) ?? {}
     return {
       ...settings,
-      ...turn.lateTools?.watching(callbacks),
-      ...turn.ending?.watching(settings, callbacks),
+      ...this.#callbacks(settings),
       ...this.#repairs(settings),
       // The steps retry instead, also after a restart.
       ...{ maxRetries: 0, streamRetries: undefined },
@@ -145,11 +150,18 @@ class CallSettings {
     }
   }
 
+  #callbacks(settings: SdkSettings): object {
+    const { callbacks, lateTools, ending } = this.#turn
+    if (callbacks === undefined) return {}
+    const once = this.#limits.watching(callbacks.of(settings), callbacks)
+    return { ...lateTools?.watching(once), ...ending?.watching(settings, once) }
+  }
+
   #tool(name: string, tool: ToolSet[string]): ToolSet[string] {
     if (isDurable(tool)) return tool
     const parts = { approve: (call: ToolCall) => this.#approvals.pass(call), makeDurable }
     return {
-      ...durableTool(this.#turn, name, tool, parts),
+      ...durableTool(this.#turn, name, this.#limits.tool(name, tool), parts),
       ...this.#turn.callbacks?.of(tool, name),
       ...(tool.needsApproval && { needsApproval: this.#approvals.needOf(name, tool) }),
     } as ToolSet[string]

@@ -8,7 +8,7 @@ import { digestOf } from '../../core/block/digest.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { requiredPass } from '../agents/tool-step.ts'
+import { requiredPass, thrownBy } from '../agents/tool-step.ts'
 import type { ApprovedCalls } from './approved-calls.ts'
 import { checkBudget } from './durable-options.ts'
 import { makeDurable } from './durable-settings.ts'
@@ -16,6 +16,7 @@ import { passOverShownSteps } from './migrations/live-turns.ts'
 import { PageStream } from './page-stream.ts'
 import { answeredCallIn } from './side-calls.ts'
 import type { AnswerStream, DurableStreamOptions, MakeDurable } from './stream-options.ts'
+import { timeIsUp } from './time-limits.ts'
 import type { Pipe } from './turn.ts'
 import { continuedBy, messageOf, OpenApprovals } from './ui-message.ts'
 
@@ -92,7 +93,10 @@ export async function streamToPage(
     const messageId = messageIdOf(workflow.id, options.messages)
     const approvals = new OpenApprovals(options.messages ?? [])
     for await (const chunk of stream) {
-      page.take(chunk.type === 'finish' ? { ...chunk, ...ending } : chunk, messageId)
+      page.take(
+        chunk.type === 'finish' ? { ...chunk, ...ending } : abortIfTimedOut(chunk, modelFailure),
+        messageId,
+      )
       const wasRunning = approvals.isRunning
       approvals.see(chunk)
       if (wasRunning && !approvals.isRunning && onApprovedResults) await page.flush().then(onApprovedResults)
@@ -108,6 +112,12 @@ export async function streamToPage(
   if (!page.hasError) return chunks
   // `reject` makes an error that fails the run without a retry.
   throw modelFailure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
+}
+
+/** The SDK aborts its stream at its `timeout`. In a replay, it sees only that a model's step has failed. */
+function abortIfTimedOut(chunk: UIMessageChunk, modelFailure: unknown): UIMessageChunk {
+  const hasTimedOut = chunk.type === 'error' && Object(thrownBy(modelFailure)).message === timeIsUp
+  return hasTimedOut ? { type: 'abort', reason: timeIsUp } : chunk
 }
 
 /** Checks the arguments, and returns the workflow's current pass. */

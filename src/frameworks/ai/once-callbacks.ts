@@ -1,4 +1,5 @@
 // A replay runs the SDK's loop again, but must not repeat the application's callbacks, such as one that bills.
+import * as sdk from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
 
 type Callback = (...given: never[]) => unknown
@@ -7,6 +8,11 @@ type Call = { readonly toolCallId?: string }
 const callbackNames = /^(experimental_)?on[A-Z]/
 /** These fire too often to record each call. A replay skips them until the model is really called. */
 const chunkCallbacks = ['onChunk', 'onInputStart', 'onInputDelta']
+
+/** Older versions of the SDK lack `tokenUsage`, and bundlers refuse a named import that is missing. */
+const usageCounterSource = String(Reflect.get(sdk, 'tokenUsage')?.().onStepEnd)
+/** The pass that first used each `onStepEnd` of the SDK's `tokenUsage()`, by its `counts`. */
+const firstUsers = new WeakMap<Callback, object>()
 
 /** Wraps the callbacks of one call of the SDK. `pass.once` records each call in the run, and skips it on a replay. */
 export class OnceCallbacks {
@@ -43,6 +49,12 @@ export class OnceCallbacks {
     return replaced
   }
 
+  /** A `tokenUsage()` of this pass starts empty, so it needs the replayed steps too. One that outlives passes has them. */
+  #isNewUsageCounter(callback: Callback): boolean {
+    const { counts } = this.#pass
+    return String(callback) === usageCounterSource && firstUsers.getOrInsert(callback, counts) === counts
+  }
+
   #once(owner: string, name: string, given: unknown): unknown {
     return this.replaced(given, (callback) => (event: never) => {
       if (chunkCallbacks.includes(name)) return this.#isReplaying ? undefined : callback(event)
@@ -51,7 +63,9 @@ export class OnceCallbacks {
       const kind = `${this.#prefix}${owner}${name} ${toolCall?.toolCallId ?? ''}`
       const count = (this.#counts.get(kind) ?? 0) + 1
       this.#counts.set(kind, count)
-      return this.#pass.once(`${kind} ${count}`, () => callback(event))
+      const mark = `${kind} ${count}`
+      if (this.#isNewUsageCounter(callback) && this.#pass.hasMark(mark)) return callback(event)
+      return this.#pass.once(mark, () => callback(event))
     })
   }
 }

@@ -3,12 +3,16 @@
 import { readUIMessageStream, type Tool, type ToolExecutionOptions, type UIMessage } from 'ai'
 import { checkFunction, invalidArgument } from '../../core/contracts/errors.ts'
 import { agentMark, inWorkflow, type SubAgentParts } from './durable-tools.ts'
-import type { AnswerStream, MakeDurable } from './stream-options.ts'
+import type { AnswerStream, CallLimits, MakeDurable } from './stream-options.ts'
+import { parentSignals, type WithParentSignals } from './time-limits.ts'
 
 /** The DOM's types lack `from`, and a project may load them. */
 const Streams = ReadableStream as unknown as {
   from<T>(source: ReadableStream<T> | AsyncIterable<T>): ReadableStream<T>
 }
+
+/** The error text of a UI message stream without `onError`. */
+const maskedError = 'An error occurred.'
 
 /** What a sub-agent's `answer` gets besides its input: the SDK's options of a tool, and its own `durable`. */
 export interface SubAgentCall extends ToolExecutionOptions<unknown> {
@@ -45,12 +49,15 @@ export function subAgent<Input>(options: SubAgentOptions<Input>): Tool<Input, UI
   async function* execute(input: Input, call: ToolExecutionOptions<unknown>): AsyncGenerator<UIMessage> {
     const parts = (call as { readonly [agentMark]?: () => SubAgentParts })[agentMark]?.()
     if (parts === undefined) throw invalidArgument('tools', 'a sub-agent', 'one that is passed to durable()')
-    const stream = Streams.from(await answer(input, { ...call, durable: parts.durable }))
+    const inherited = { [parentSignals]: (call as WithParentSignals)[parentSignals] }
+    const durable = (settings: never, limits?: CallLimits) =>
+      parts.durable(settings, { ...limits, ...inherited })
+    const stream = Streams.from(await answer(input, { ...call, durable: durable as MakeDurable }))
     try {
       yield* readUIMessageStream({ stream, terminateOnError: true })
     } catch (error) {
-      // The stream has only the text that is meant for a page.
-      throw parts.failure ?? error
+      // The default text would tell the parent's model nothing.
+      throw Object(error).message === maskedError ? (parts.failure ?? error) : error
     }
   }
   const toModelOutput = ({ output }: { output: UIMessage | undefined }) => {

@@ -7,12 +7,21 @@ import { serve } from '@hono/node-server'
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client'
 import { McpServer, WebStandardStreamableHTTPServerTransport } from '@modelcontextprotocol/server'
 import { APICallError, createUIMessageStream, generateText, isStepCount, isToolUIPart, jsonSchema } from 'ai'
-import { streamText, tool, type ToolSet, type UIMessage } from 'ai'
+import {
+  type LanguageModel,
+  streamText,
+  tokenUsage,
+  tool,
+  ToolLoopAgent,
+  type ToolSet,
+  type UIMessage,
+} from 'ai'
 import { MockLanguageModelV4 } from 'ai/test'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { answerWith, chatOf, lastOf, slowModel } from './chat-scene.test-support.ts'
 import { durableStream, stepOf, subAgent } from './index.ts'
 import type { Model } from './model-reply.ts'
+import type { MakeDurable } from './stream-options.ts'
 import {
   call,
   callingModel,
@@ -318,4 +327,59 @@ test('a title whose stream breaks off each time does not hold up the answer besi
   })
   await page.sendMessage({ text: 'Hi' })
   expect([page.error, lastOf(page), titler.doStreamCalls.length <= 2]).toEqual([undefined, ['Hello'], true])
+})
+
+test("the parent's model gets the text of a sub-agent's own onError", async () => {
+  const model = new MockLanguageModelV4({ doStream: () => Promise.reject(failure(400)) })
+  const ask = subAgent({
+    inputSchema,
+    answer: (_, { durable }) =>
+      streamText(durable({ model, prompt: 'Hi', onError() {} })).toUIMessageStream({
+        onError: () => 'No luck',
+      }),
+  })
+  const { page } = await chatOf({ answer: answerWith(callingModel(call('1', 'ask')), { tools: { ask } }) })
+  await page.sendMessage({ text: 'Hi' })
+  expect(lastOf(page)).toEqual(['1 output-error', expect.stringContaining('No luck')])
+})
+
+test.skipIf(tokenUsage === undefined).each(['in', 'outside'])(
+  'a tokenUsage() made %s answer counts each step once in a replay',
+  async (where) => {
+    const model = modelOf(function* (request) {
+      if (roundOf(request) === 0) return yield* [call('1', 'look'), finish('tool-calls')]
+      yield* text('Hello')
+      if (model.doStreamCalls.length === 2) throw failure(503)
+      yield finish()
+    })
+    const tools = { look: tool({ inputSchema, execute: () => 1 }) }
+    let usage = tokenUsage()
+    const { page } = await chatOf({
+      answer(turn) {
+        if (where === 'in') usage = tokenUsage()
+        return answerWith(model, { tools, onStepEnd: usage.onStepEnd })(turn)
+      },
+    })
+    await page.sendMessage({ text: 'Hi' })
+    expect([model.doStreamCalls.length, usage.totals.totalTokens]).toEqual([3, 34])
+  },
+)
+
+test('durable keeps the literal types of its settings', () => {
+  const tools = { pay: tool({ inputSchema, execute: () => 1 }) }
+  const compiles = (durable: MakeDurable, model: LanguageModel) => [
+    new ToolLoopAgent(durable({ model, tools, toolApproval: { pay: 'user-approval' } })),
+    streamText(
+      durable({
+        model,
+        tools,
+        prompt: '',
+        prepareStep({ stepNumber }) {
+          expectTypeOf(stepNumber).toEqualTypeOf<number>()
+          return stepNumber > 3 ? { activeTools: ['pay'], model } : undefined
+        },
+      }),
+    ),
+  ]
+  expectTypeOf(compiles).toBeFunction()
 })
