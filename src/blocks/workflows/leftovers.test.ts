@@ -26,6 +26,56 @@ test("a handle without output erases the streams of a run and its child, and no 
     expect(streams.map((stream) => stream?.chunks)).toEqual([[], [], ['secret']])
   }))
 
+describe('erase finds the children that were discarded', () => {
+  test.each([
+    ['restart', undefined],
+    ['restart', 'named'],
+    ['resume', undefined],
+    ['retry', undefined],
+  ] as const)('by %s, with the id %s', (repair, id) =>
+    simulate(async (app) => {
+      const { workflows } = opened(app)
+      let isBroken = repair !== 'restart'
+      const check = (workflow: WorkflowContext) =>
+        workflow.step('check', () => isBroken && Promise.reject(reject('no')))
+      const leaf = workflows.open(
+        'leaf',
+        async (workflow) => void (repair === 'retry' && (await check(workflow))),
+      )
+      const rent = workflows.open('rent', (workflow) => workflow.child('leaf', leaf, null))
+      const tenancies = workflows.open('tenancy', async (workflow) => {
+        if (repair === 'retry') await workflow.pointOfNoReturn()
+        await workflow.child('rent', rent, null, { id, compensate: () => {} })
+        await check(workflow)
+      })
+      await tenancies.start(null, { id: '1' })
+      for (const isLast of [false, true]) {
+        await sleep(app.world, 5_000)
+        isBroken &&= !isLast
+        await tenancies[repair]('1')
+      }
+      await tenancies.result('1')
+      expect((await workflows.search({ name: 'leaf' })).runs).toHaveLength(3)
+      expect(await tenancies.erase('1')).toBe(true)
+      expect((await workflows.search({})).runs).toEqual([])
+    }),
+  )
+
+  test('by a stored run, and asks for the database of a discarded SQL step', () =>
+    simulate(async (app) => {
+      const { workflows, raw } = opened(app)
+      const stored = `{"kind":"saga","state":"running","queue":"transactions/order","atMs":1,"keepMs":60000,
+        "release":"0.3","defaults":"0.5","setting":"0.7","nonce":"${'a'.repeat(32)}","input":"null","steps":[],
+        "discarded":[["reply","r"],["child","rent/1","child-1"],["sql","b.book","book"]]}`
+      await raw.txn({ then: [putJson(`${keys.open}order/1`, JSON.parse(stored))] })
+      const orders = workflows.open('order', (workflow) => workflow.waitFor('go'))
+      await orders.signal('1', 'go')
+      await orders.result('1')
+      await expect(orders.erase('1')).rejects.toThrow('the SQL step "book"')
+      expect(await orders.erase('1', { databases: [] })).toBe(true)
+    }))
+})
+
 test('a stored run names its stream, and the signal that a loser took', () =>
   simulate(async (app) => {
     const { workflows, bus, raw } = opened(app)

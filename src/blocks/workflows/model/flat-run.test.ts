@@ -15,7 +15,7 @@ const storedFields =
   hasExhaustedStep expected cleanups choices hasKeptSignals turn tags lineage keepMs isKeepUnset isKeepDefault
   inheritedKeepMs steps worker quirks checkedFrom patches isInputUnchecked isInputRaw droppedSignal reported trace shared
   isSharedByStep seed keyNonce run parent takenSignals state isFinal finalAt reason error culprit stack cause unresolved
-  hasUnresolved parked parkedAt bug result locks hasOutput outputName queue timer timerMs job owner startedBy
+  discarded hasUnresolved parked parkedAt bug result locks hasOutput outputName queue timer timerMs job owner startedBy
   version isVersionUndecided accepted redelivered sharedAt ownTags tagsAt isEncrypted sealed`.split(/\s+/)
 
 const unknownFields = fc.dictionary(fc.constantFrom('region', 'handlers', 'status', 'extra'), fc.jsonValue())

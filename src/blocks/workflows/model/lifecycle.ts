@@ -6,6 +6,7 @@
 import type { World } from '../../../core/contracts/world.ts'
 import type { FailureDecision } from './after-failure.ts'
 import type { History } from './history.ts'
+import { discardedOf, remnantsOf } from './remnants.ts'
 import { keepMsAfter, retentionUnder } from './retention.ts'
 import {
   type Attempts,
@@ -590,6 +591,7 @@ export class Lifecycle {
   #reopen(step: StepRecord): void {
     const record = this.#record
     record.replay = { ...record.replay, expected: expectedRange(record) }
+    if (step.child) this.note({ effects: { discarded: discardedOf(remnantsOf(record, [step])) } })
     this.#forgetOutcome(step)
     this.#change(step, { atMs: this.#nowMs, failures: 0 })
     for (const field of ['dueMs', 'error', 'child', 'retryAtMs', 'isOverdue'] as const)

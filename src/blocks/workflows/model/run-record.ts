@@ -421,12 +421,20 @@ interface Output {
   readonly trace?: string | undefined
 }
 
+/** Where a step has stored data outside its run's record. See `remnants.ts`. */
+export type Remnant =
+  | readonly [kind: 'child', path: string, mail: string]
+  | readonly [kind: 'sql', key: string, step: string]
+  | readonly [kind: 'reply', updateId: string]
+
 /** What the run leaves in other systems, beyond its steps. */
 interface Effects {
   /** The keys of the locks that the run has requested. Its end releases them. */
   readonly locks?: readonly string[] | undefined
   /** What may need a manual check: steps that earlier runs left uncompensated, and signals unread at the end. */
   readonly unresolved?: readonly UnresolvedEffect[] | undefined
+  /** Set by a repair that discards steps: their remnants. Also set if the run replaces one that had earlier periods. */
+  readonly discarded?: readonly Remnant[] | undefined
 }
 
 type RunGroup = Exclude<keyof RunRecord, 'kind' | 'status' | 'steps' | 'tags' | 'quirks' | 'extra'>

@@ -5,9 +5,9 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { EraseStream } from '../../../core/block/run-output.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
-import { hasEnded, placeOf, runNumberOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
+import { hasEnded, placeOf, type Remnant, runNumberOf, type RunRecord } from '../model/run-record.ts'
 import { erasePeriod, keptPeriods, readPeriod } from '../commits/periods.ts'
-import { updateIdIn } from '../model/values.ts'
+import { remnantsOf } from '../model/remnants.ts'
 import { ifUnchanged, type RunStore } from '../storage/run-store.ts'
 import type { SqlSteps } from '../sql/sql-steps.ts'
 
@@ -56,7 +56,8 @@ export async function erase(
     await eraseDataOf(erasure, record, options)
     // Even run 1 may have earlier runs, if the id expired and began again. But those are not a child's own.
     const runNumber = runNumberOf(record)
-    if (!isChild || runNumber > 1) await eraseEarlierRuns(erasure, path, runNumber, options)
+    const mayHaveOwnPeriods = !isChild || runNumber > 1 || record.effects.discarded !== undefined
+    if (mayHaveOwnPeriods) await eraseEarlierRuns(erasure, path, runNumber, options)
     if (await runs.commit(ifUnchanged(run, { do: 'erase', run }), options)) return true
   }
 }
@@ -80,12 +81,11 @@ async function eraseEarlierRuns(
 
 /** Erases what a run has outside its record: SQL results, children, replies to updates, and its output stream. */
 async function eraseDataOf(erasure: Erasure, record: RunRecord, options: CallOptions): Promise<void> {
-  await eraseSqlResults(erasure, record, options)
-  for (const { kind, child, result = '' } of record.steps) {
-    if (child !== undefined) await erase(erasure, child.path, options, child.mail)
-    // If a wait step received an update (a signal that gets a reply), its result has the id of the stored reply.
-    const id = kind === 'wait' ? updateIdIn(result) : undefined
-    if (id !== undefined) await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
+  const remnants = remnantsOf(record)
+  await eraseSqlResults(erasure, remnants, options)
+  for (const [kind, id, mail] of remnants) {
+    if (kind === 'child') await erase(erasure, id, options, mail)
+    if (kind === 'reply') await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
   }
   const { streamName } = record.output
   if (streamName === undefined || erasure.doneStreams.has(streamName)) return
@@ -96,17 +96,16 @@ async function eraseDataOf(erasure: Erasure, record: RunRecord, options: CallOpt
 /** Erases the results of SQL steps. Only the run's record leads to their rows, so it must be deleted after them. */
 async function eraseSqlResults(
   { world, tables }: Erasure,
-  record: RunRecord,
+  remnants: readonly Remnant[],
   { signal, timeoutMs = sqlTimeoutMs }: CallOptions,
 ): Promise<void> {
-  for (const step of record.steps.filter(({ isSql }) => isSql)) {
+  for (const [, key, step] of remnants.filter(([kind]) => kind === 'sql')) {
     if (tables === undefined)
       throw invalidArgument(
         'databases',
         tables,
-        `a list with the database of the SQL step "${step.name}", which holds its result`,
+        `a list with the database of the SQL step "${step}", which holds its result`,
       )
-    for (const table of tables)
-      await withinTime(world, timeoutMs, signal, (limit) => table.erase(stepKeyOf(record, step), limit))
+    for (const table of tables) await withinTime(world, timeoutMs, signal, (limit) => table.erase(key, limit))
   }
 }

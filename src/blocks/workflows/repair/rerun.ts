@@ -2,7 +2,16 @@
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { joined } from '../commits/ending.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { hasEnded, isDelayed, queuedJob, type RunRecord, stepNonceOf, updated } from '../model/run-record.ts'
+import {
+  hasEnded,
+  isDelayed,
+  queuedJob,
+  runNumberOf,
+  type RunRecord,
+  stepNonceOf,
+  updated,
+} from '../model/run-record.ts'
+import { discardedOf, remnantsOf } from '../model/remnants.ts'
 import { delayedUntil, firstWake, newTurn, successorOf, timeoutOf } from '../commits/run-start.ts'
 import type { RunCommit, StoredRun } from '../storage/run-store.ts'
 import { repeatRefusedSignals } from './late-requests.ts'
@@ -54,6 +63,9 @@ export async function replaceRun(
   if (record.status.hasKeptSignals) await runs.restoreSignals(run)
   if (successor.repair.resumed) await repeatRefusedSignals(parts, run, successor.repair.choices)
   if (successor.repair.resumed) await releaseKeys(parts, run, successor)
+  const discarded = discardedOf(remnantsOf(record), remnantsOf(successor))
+  if (discarded.length > 0 || record.effects.discarded || runNumberOf(record) > runNumberOf(successor))
+    successor = updated(successor, { effects: { discarded } })
   const isNewWork = hasEnded(record)
   // A run that was never due keeps its time.
   if (record.timing.dueMs !== undefined)
