@@ -152,8 +152,8 @@ test('a history that was saved as JSON replays with its dates', () =>
   }))
 
 test.each([
-  ['lets a short charge finish', 4_000, {}, 'charged'],
-  ['stops a long one', 20_000, {}, 'stopped'],
+  ['lets a slow charge finish', 200_000, {}, 'charged'],
+  ['stops a stuck one', 400_000, {}, 'stopped'],
   ['stops a short one with abortOnCancel', 4_000, { abortOnCancel: true }, 'stopped'],
 ])('a cancellation %s before its refund', (_, chargeMs, options, outcome) =>
   simulate(async (app) => {

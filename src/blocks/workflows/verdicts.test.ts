@@ -146,6 +146,39 @@ describe('a final status', () => {
     }),
   )
 
+  test.each([
+    ['a young run', '1s', {}, ['completed', 3]],
+    ['an old run', '30d', {}, ['completed', 3]],
+    ['a run with attempts', '1s', { attempts: 1 }, ['completed', 3]],
+    ['a run with parkAfter', '1s', { parkAfter: 1 }, ['parked', 1]],
+  ])('past the point of no return of %s is retried, unless parkAfter is set', (_, age, options, expected) =>
+    testWorkflow(async ({ althing, sleep: pass }) => {
+      const pay = vi.fn((): unknown => pay.mock.calls.length > 2 || thrown(400))
+      const body = async (workflow: WorkflowContext) => {
+        await workflow.sleep('age', age)
+        await workflow.pointOfNoReturn()
+        await workflow.step('pay', pay)
+      }
+      const rents = althing.workflows.open('rent', body, options)
+      await rents.start(null, { id: '1' })
+      await pass(age).then(() => pass('1m'))
+      expect((await rents.status('1')).runState).toBe('parked')
+      await pass('1h')
+      expect([(await rents.status('1')).runState, pay.mock.calls.length]).toEqual(expected)
+    }),
+  )
+
+  test('in a compensation parks the run until it passes', () =>
+    testWorkflow(async ({ althing, sleep: pass }) => {
+      const compensate = vi.fn().mockImplementationOnce(() => thrown(400))
+      const leases = leasesOf(althing, { age: '1s', mail: () => answer(402), compensate })
+      await leases.start(null, { id: '1' })
+      await pass('1m')
+      expect((await leases.status('1')).runState).toBe('parked')
+      await pass('1h')
+      expect([(await leases.status('1')).runState, compensate.mock.calls.length]).toEqual(['failed', 2])
+    }))
+
   test('after a month can be caught at once, wherever the worker crashes', () =>
     testWorkflow(
       async ({ althing }) => {

@@ -35,6 +35,7 @@ import { type Attempts, isCommit, isWorkflow, placeOf, type StepRecord } from '.
 import { wasDeclined } from '../model/unresolved.ts'
 import { payloadBytesMax } from '../model/values.ts'
 import type { ActivityOptions } from './activity-options.ts'
+import type { Attempt } from './attempt.ts'
 import { type AttemptRunner, outOfTime } from './attempt-runner.ts'
 import type { Components } from './components.ts'
 import { isBrief, waitInPlace } from './retry-in-place.ts'
@@ -65,6 +66,7 @@ export class Activity {
   #waitsInPlace = false
   #stop: (() => void) | undefined
   #attemptStartMs = 0
+  #lastAttempt: Attempt | undefined
 
   constructor(deps: Deps, step: StepRecord, options: ActivityOptions, work: Attempts) {
     this.#deps = deps
@@ -175,13 +177,22 @@ export class Activity {
       if (this.#mayFindNothing && this.#isNotFoundError(error)) this.#succeedWithNothingToUndo()
       else await this.#fail(error, isSqlStep ? 'unchecked' : undefined)
     } finally {
+      if (this.#mayOutlastCompensation()) journal.lifecycle.noteStep(this.step, { isAbandoned: true })
       journal.lifecycle.endAttempt(this.step, this.work, isRepeatable)
     }
   }
 
+  /** Whether the step was aborted without an answer, and no retry will get one. */
+  #mayOutlastCompensation(): boolean {
+    const { step, options } = this
+    if (this.isCompensation || options.isRepeatable !== true || step.undo === undefined) return false
+    const isLast = step.state === 'failed' || this.#deps.journal.record.status.state !== 'running'
+    return isLast && this.#lastAttempt?.wasCutShort === true
+  }
+
   #invoke<Result>(code: (context: RunningStep) => Result): Promise<Awaited<Result>> {
     const { runner } = this.#deps
-    const attempt = runner.create(this)
+    const attempt = (this.#lastAttempt = runner.create(this))
     if (!this.isCompensation) this.#stop = () => runner.stopLoser(this, attempt)
     return runner.run(this, attempt, code)
   }
@@ -306,7 +317,8 @@ export class Activity {
       parkAfter: this.#deps.definition.options.parkAfter,
       hint: refusalWait(world, refused, limits) ?? retryHintFor(error),
       isHintInferred: ownHint.reason === undefined && ownHint.isDoubtful === undefined,
-      isLateBadRequest: isBadRequest(error) && world.clock.wallMs() - record.timing.startMs > longRunMs,
+      isBadRequest: isBadRequest(error),
+      isOldRun: world.clock.wallMs() - record.timing.startMs > longRunMs,
       isLimitError: isLimitError(error),
       isPassingLimit: isPassingLimit(error),
       nowMs: world.clock.wallMs(),

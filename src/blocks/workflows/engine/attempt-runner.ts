@@ -15,6 +15,7 @@ import {
   type WithStepLife,
   type WithStepOrigin,
 } from '../../../core/block/step-origin.ts'
+import { stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
@@ -49,8 +50,8 @@ const lostRace =
   'it lost a race: the step was cancelled, because another member of workflow.race() finished first'
 /** Only an attempt that runs this long watches the store for a cancellation. */
 const cancelWatchAfterMs = 400
-/** An aborted request may still take effect, and after its compensation. So a short one is left to finish. */
-const cancelGraceMs = 10_000
+/** An aborted request may still take effect, and after its compensation. So it may finish, unless it is stuck. */
+const cancelGraceMs = stuckAfterMs
 
 export class AttemptRunner {
   readonly #deps: Deps

@@ -31,6 +31,8 @@ export class Attempt {
   isOver = false
   /** Whether the code has returned or thrown. It stays false for an abandoned attempt that is still running. */
   hasStopped = false
+  /** Whether the code threw after its abort signal had fired. A request that it had sent may still take effect. */
+  wasCutShort = false
   /** What the code returned, even after its timeout. */
   returned: unknown
   /** Only a serverless client has one. */
@@ -155,6 +157,7 @@ export class Attempt {
     try {
       this.returned = await code()
     } catch (reason) {
+      this.wasCutShort = this.stopping.fired !== undefined
       this.#failure ??= { reason }
     }
     this.hasStopped = true

@@ -65,7 +65,7 @@ export interface WorkflowOptions {
   /**
    * Whether `cancel` fires the `signal` of running steps, and cancels children, within a second. Otherwise
    * steps stop at their next heartbeat, and children once those steps have ended. Default true.
-   * Unless you set it, a step with a compensation may first run for 10 s.
+   * Unless you set it, a step with a compensation may first run for five minutes.
    */
   readonly abortOnCancel?: boolean
   /**

@@ -54,7 +54,8 @@ function generate(seed: number): FailureFacts {
     parkAfter: pick(undefined, undefined, 3),
     hint: Object.freeze(pick(...hints)),
     isHintInferred: chance(0.5),
-    isLateBadRequest: chance(0.4),
+    isBadRequest: chance(0.5),
+    isOldRun: chance(0.7),
     isLimitError: chance(0.1),
     lateCommit: chance(0.2) ? pick('unchecked', 'impossible', 'unknown') : undefined,
     nowMs,
@@ -100,14 +101,18 @@ test.each<[title: string, given: Claim, then: Claim]>([
     (_, d) => !fails(d),
   ],
   [
-    'rejected work is not retried, unless it may have committed or is a late bad request',
-    (f) => f.hint.reason === 'rejected' && f.lateCommit !== 'unknown' && !f.isLateBadRequest,
+    'rejected work is not retried, unless it may have committed or is a bad request that must not end the run',
+    (f) =>
+      f.hint.reason === 'rejected' &&
+      f.lateCommit !== 'unknown' &&
+      !(f.isBadRequest && (f.isOldRun || f.run.isFinal || f.isCompensation)),
     (_, d) => !retries(d) && d.retryAtMs === undefined,
   ],
   [
     'a late bad request without a chosen limit is thrown at once, and retried if uncaught',
     ({ options, run, step, ...f }, d) =>
-      f.isLateBadRequest &&
+      f.isBadRequest &&
+      f.isOldRun &&
       f.hint.reason === 'rejected' &&
       options.isOpenEnded === true &&
       (options.waitMs ?? options.retryForMs ?? step.lock) === undefined &&

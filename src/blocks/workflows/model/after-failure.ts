@@ -32,8 +32,10 @@ export interface FailureFacts {
   readonly hint: RetryHint
   /** True unless the user's code has refused explicitly. An HTTP status says nothing of the step's earlier calls. */
   readonly isHintInferred: boolean
-  /** True if a status such as 400 blames the request, in a run that is older than `longRunMs`. */
-  readonly isLateBadRequest: boolean
+  /** True if a status such as 400 blames the request. The service may be wrong about that. */
+  readonly isBadRequest: boolean
+  /** True if the run is older than `longRunMs`. */
+  readonly isOldRun: boolean
   /** True if the attempt has exceeded a limit of Althing, such as the size of a result. */
   readonly isLimitError: boolean
   /** True if an outage may explain that, so that a later attempt may stay within the limit. */
@@ -156,10 +158,11 @@ function situationOf(facts: FailureFacts) {
   const mayRetry = retry.backoffEndMs !== undefined
   const isTransient = isLimitError
     ? facts.isPassingLimit === true
-    : !isRejected && (mustSucceed || limits.attempts > 1)
-  // A bug or bad data may be the cause, which must not end or undo days of work.
+    : (!isRejected || facts.isBadRequest) && (mustSucceed || limits.attempts > 1)
+  // A bug or bad data may be the cause, which must not undo days of work, or stop a run that has to complete.
+  const outlastsBadRequest = run.isFinal ? facts.parkAfter === undefined : facts.isOldRun && hasNoLimit
   const parksIfUncaught =
-    facts.isLateBadRequest && isRejected && isCatchable && hasNoLimit && run.isRunning && !run.isFinal
+    facts.isBadRequest && outlastsBadRequest && isRejected && isCatchable && !isCompensation && run.isRunning
   return {
     retry: parksIfUncaught ? { ...retry, uncaughtRetryAtMs: retry.slowRetryAtMs } : retry,
     parksIfUncaught,

@@ -176,7 +176,8 @@ function parkedDetail(record: RunRecord): string {
   }
   if (step.kind !== 'step' || step.isSql === true || step.isUnused === true) return ''
   // A step that is retried although it has failed has lost its `cause`.
-  const isRetriedRefusal = isFinal !== true && step.retryAtMs !== undefined
+  const mayBeExhausted = isFinal === true && record.repair.hasExhaustedStep === true
+  const isRetriedRefusal = !mayBeExhausted && step.retryAtMs !== undefined
   const isFinalRefusal = step.state === 'failed' && judgeFailure(step.cause).status !== undefined
   return isRetriedRefusal || (isFinalRefusal && step.retryAtMs === undefined) ? keptKeyAdvice : ''
 }
