@@ -139,7 +139,8 @@ function rivalFindings(members: readonly MemberAnswer[]): Finding[] {
   return [...leaders].flatMap(([term, ids]) => {
     if (ids.size < 2) return []
     const message = `nodes ${[...ids].toSorted((a, b) => a - b).join(' and ')} both lead in term ${term}`
-    const advice = 'this must never happen. Stop all writers, copy the data folder of each node, and compare the replicas'
+    const advice =
+      'this must never happen. Stop all writers, copy the data folder of each node, and compare the replicas'
     const about = { subject: 'rivals', command: 'althing check replicas' }
     return [problem('elections', message, advice, about)]
   })

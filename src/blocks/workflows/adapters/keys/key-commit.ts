@@ -195,7 +195,10 @@ export class KeyCommit {
     if (!isLarge(record.input.text)) return undefined
     const { store, world } = this.#parts
     // Each try has its own nonce, or the expiry of a failed one would delete the pages of the next.
-    const identity = { nonce: randomId(world, 16), keyNonce: record.identity.keyNonce ?? record.identity.nonce }
+    const identity = {
+      nonce: randomId(world, 16),
+      keyNonce: record.identity.keyNonce ?? record.identity.nonce,
+    }
     const run = unwrittenRun(path, updated(record, { identity, replay: { checkedFrom: 0 } }))
     const head = run.head()
     const expiry = expireHistory(head, world.clock.wallMs() + stagedPagesKeptMs)
