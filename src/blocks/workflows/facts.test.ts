@@ -5,7 +5,7 @@ import { reject } from '../../core/retries/retry-errors.ts'
 import { replayWorkflow } from '../../programs/testing/workflows/index.ts'
 import { deployBed } from './deploy-bed.test-support.ts'
 import type { ChildWorkflow, WorkflowContext } from './engine/workflow-context.ts'
-import { changesOf, factText } from './model/facts.ts'
+import { changesOf, factText, publishedState } from './model/facts.ts'
 
 const id = '1'
 
@@ -131,6 +131,7 @@ test('a stricter rule does not roll back a run that has passed it', () =>
 
 test.each<[string, (workflow: WorkflowContext) => void, (workflow: WorkflowContext) => void]>([
   ['an added field', (workflow) => workflow.setState({ a: 1, b: 2 }), () => {}],
+  ['a renamed field', (workflow) => workflow.setState({ b: 1 }), () => {}],
   ['a removed call', () => {}, () => {}],
   [
     'a state at a later point',
@@ -243,6 +244,7 @@ describe('the comparison', () => {
   test.each<[unknown, unknown, string[]]>([
     [{ a: 1, b: 2 }, { b: 2, a: 1, c: 3 }, []],
     [{ a: 1, b: 2 }, { a: 1 }, ['b in it']],
+    [{ credit: 1 }, { debit: 1 }, ['credit in it']],
     [[1], [1, 2], ['it']],
     [[{ a: 1 }, { a: 2 }], [{ a: 3 }, { a: 4 }], ['*.a in it']],
     [{ text: long, cents: 1 }, { text: long, cents: 2, more: 0 }, ['cents in it']],
@@ -251,6 +253,20 @@ describe('the comparison', () => {
     [{ at: '2029-01-01T00:00:00Z' }, { at: new Date(nowMs).toISOString() }, []],
     [{ dueMs: nowMs + 9e6 }, { dueMs: nowMs + 9e7 }, ['dueMs in it']],
   ])('case %#', (before, after, expected) => expect(subjects(before, after)).toEqual(expected))
+
+  test.each<[unknown, unknown, string[]]>([
+    [{ rent: 9, fee: 2 }, { monthly: 9, late: 2 }, []],
+    [{ all: [{ rent: 9 }] }, { flats: [{ monthly: 9 }] }, []],
+    [{ rent: 9 }, { monthly: 8 }, ['rent']],
+    [{ rent: 9, fee: 9 }, { monthly: 9 }, ['fee']],
+    [{ rent: 9, fee: 9 }, { fee: 9 }, ['rent']],
+    [{ rent: 9, fee: 2 }, { rent: 2, fee: 9 }, ['rent', 'fee']],
+  ])('a state may rename a field only if it keeps the value, case %#', (before, after, fields) => {
+    const changes = changesOf(publishedState, JSON.stringify(before), JSON.stringify(after), nowMs)
+    expect(changes.map(({ subject }) => subject)).toEqual(
+      fields.map((each) => `${each} in ${publishedState}`),
+    )
+  })
 
   test('stores little of a large value', () => {
     const wide = Object.fromEntries(Array.from({ length: 32 }, (_, i) => [`field${i}`, long]))

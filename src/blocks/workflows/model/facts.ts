@@ -16,6 +16,8 @@ export interface FactChange {
   readonly digest: string
 }
 
+type Fields = Readonly<Record<string, unknown>>
+
 export const publishedState = 'the published state'
 /** The fact for an update that was rejected. The error's wording may change. */
 export const refusedUpdate = '(a refusal)'
@@ -52,7 +54,8 @@ export function changesOf(name: string, stored: string, replayed: string, nowMs:
   const compare = (path: readonly string[], before: unknown, after: unknown): void => {
     if (isPlainRecord(before) && isPlainRecord(after)) {
       // A field that only the replay has was never told to anybody, so it contradicts nothing.
-      for (const field of Object.keys(before)) compare([...path, field], before[field], after[field])
+      const fields = name === publishedState ? notRenamed(before, after, nowMs) : Object.keys(before)
+      for (const field of fields) compare([...path, field], before[field], after[field])
     } else if (Array.isArray(before) && Array.isArray(after) && before.length === after.length) {
       for (const [i, item] of before.entries()) compare([...path, '*'], item, after[i])
     } else if (!isSame(before, after) && !isTimestamp(before, after, nowMs)) {
@@ -63,6 +66,20 @@ export function changesOf(name: string, stored: string, replayed: string, nowMs:
   }
   compare([], valueIn(stored), valueIn(replayed))
   return [...changes.values()]
+}
+
+/** The fields of a stored state, except those whose value the replay has under a new name. */
+function notRenamed(before: Fields, after: Fields, nowMs: number): string[] {
+  const added = new Set(Object.keys(after).filter((field) => !Object.hasOwn(before, field)))
+  if (added.size > maxFields) return Object.keys(before)
+  return Object.keys(before).filter((field) => {
+    if (Object.hasOwn(after, field)) return true
+    const stored = wholeText(before[field])
+    const newName = added
+      .values()
+      .find((each) => changesOf(publishedState, stored, wholeText(after[each]), nowMs).length === 0)
+    return newName === undefined || !added.delete(newName)
+  })
 }
 
 /** Keeps one change for each subject. It shows the first values, and its digest covers all. */
