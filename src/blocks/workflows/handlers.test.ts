@@ -190,6 +190,37 @@ test.each([
   }),
 )
 
+test.each([
+  ['update', 'on update raise', 1],
+  ['signal', undefined, 5],
+])('the status says whether the failing handler of a %s pauses the main function', (kind, pausedBy, paid) =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    let [isDown, charges] = [true, 0]
+    await deploy(async (workflow) => {
+      workflow[kind === 'signal' ? 'onSignal' : 'onUpdate']('raise', () =>
+        workflow.step('letter', () => isDown && Promise.reject(new Error('down')), briefly),
+      )
+      for (let month = 0; month < 5; month++) {
+        await workflow.step('charge', () => void charges++)
+        await workflow.sleep('month', '10s')
+      }
+      await workflow.waitFor('notice')
+    }).start(null, { id })
+    await settle()
+    void (kind === 'signal' ? runs.signal(id, 'raise') : runs.update(id, 'raise', 1).catch(() => {}))
+    await settle()
+    expect(await runs.status(id)).toMatchObject({ runState: 'running', pausedBy: `on ${kind} raise` })
+    await settle(150_000)
+    const status = await runs.status(id)
+    expect([status.runState, status.pausedBy, charges]).toEqual(['parked', pausedBy, paid])
+    expect(status.parked?.includes('paused until "on update raise" ends')).toBe(kind === 'update')
+    isDown = false
+    await runs.retry(id).then(() => settle(60_000))
+    expect([(await runs.status(id)).pausedBy, charges]).toEqual([undefined, 5])
+  }),
+)
+
 test('a handler in an outage holds up neither a condition nor its timeout, through a crash at every commit', () =>
   testWorkflow(
     async ({ althing, now, sleep }) => {

@@ -80,6 +80,8 @@ export interface WorkflowStatus {
   error?: string
   /** The reason why the workflow is parked (paused for an operator). */
   parked?: string
+  /** The handler, such as `on update raise`, for whose step or child the main function has paused. */
+  readonly pausedBy?: string
   readonly kind: WorkflowKind
   /**
    * Where the run stands. `queued` waits for its key's turn, and `parked` for a fix or an operator. `failed`,
@@ -123,7 +125,9 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
   const { kind, tags, origin, timing } = record
   const { state, endMs, error, bug } = record.status
   const { turn, job, priority } = record.dispatch
-  const parked = parkedReason(record)?.concat(parkedDetail(record))
+  const pausedBy = pausingHandler(record)
+  const pauseNote = pausedBy === undefined ? '' : `. The main function is paused until "${pausedBy}" ends`
+  const parked = parkedReason(record)?.concat(pauseNote, parkedDetail(record))
   const { name, id } = placeOf(path)
   const isForward = state === 'running' || state === 'completed'
   const steps = record.steps.map((step) => stepStatus(step, record))
@@ -150,6 +154,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     error,
     parked,
     decision,
+    ...(pausedBy && { pausedBy }),
     ...(turn && { key: turn.key, isQueued: job === queuedJob }),
     ...(isDelayed(record) && { dueMs: timing.dueMs }),
     ...(record.code.version && { version: record.code.version }),
@@ -161,6 +166,16 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     openSteps: steps.filter((step) => openStates.includes(step.state)).map((step) => step.name),
     actions: runActions.filter((action) => isSafe[action]),
   }
+}
+
+/** A handler pauses the main function while it has an open step or child, or holds back an outcome. */
+function pausingHandler({ status, steps }: RunRecord): string | undefined {
+  const message = steps.findLast(({ handles }) => handles !== undefined)
+  if (status.state !== 'running' || message?.state !== 'done' || message.isHandled) return undefined
+  const isWorking = ({ state, keyName, index }: StepRecord): boolean =>
+    state === 'open' && keyName !== undefined && index > message.index && !message.isOvertaken
+  const isHeld = ({ state, order }: StepRecord): boolean => state !== 'open' && order === undefined
+  return steps.some((step) => isWorking(step) || isHeld(step)) ? message.name : undefined
 }
 
 /** What an operator should know besides the error: the other stuck compensations, or how to get past a refusal. */

@@ -131,6 +131,7 @@ function headOf(shown: WorkflowStatus, more: Readonly<Record<string, string | un
     version: shown.version?.toString(),
     because: error,
     'parked at': parked,
+    'paused by': shown.pausedBy,
     unresolved,
     'safe actions': actionsText(shown),
     ...more,

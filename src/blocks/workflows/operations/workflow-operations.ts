@@ -77,6 +77,7 @@ const statusFields = z.object({
   decision: z.enum(['commit', 'abort']).optional(),
   error: words.optional().describe('the reason for the rollback'),
   parked: words.optional().describe('why the workflow or transaction has stopped and waits for an operator'),
+  pausedBy: words.optional().describe('the handler for which the main function has paused'),
   steps: z.array(
     z.object({
       name: words,
