@@ -33,6 +33,7 @@ export interface MakeDurable {
   <
     Settings extends { readonly model: unknown },
     Tools extends ToolSet = ToolSet,
+    // oxlint-disable-next-line no-explicit-any -- rules for any context must fit, if none can be inferred
     Context extends Record<string, unknown> = any,
   >(
     settings: { [Field in keyof Settings]: Settings[Field] } & ToolRules<Tools, Context>,
