@@ -1,4 +1,5 @@
 import { endedRecord, placeOf, type RunRecord } from '../../src/blocks/workflows/model/run-record.ts'
+import { passOf } from '../../src/blocks/workflows/engine/function-pass.ts'
 import type { reject, TransactionService } from 'althing/transactions'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
@@ -192,12 +193,16 @@ class Scene {
     })
     const handles = workers.map((worker, index) => {
       const [{ build }, service] = [worker, this.#connect(worker, parts.world)]
+      const releases = new Map<string, number>()
       const handle: Workflow<string, string> = service.open(
         'flow',
         (saga, name: string) => {
           if (name === 'root') ledger.hasRootRun = true
-          const release = index > 0 && trouble ? trouble.laggingRelease : this.#release
-          if (release !== this.#release) ledger.troubles.add('mixed code')
+          const deployed = index > 0 && trouble ? trouble.laggingRelease : this.#release
+          if (deployed !== this.#release) ledger.troubles.add('mixed code')
+          // A trial runs in the process of the execution that asks for it, whose code no deploy changes.
+          if (passOf(saga)?.isTrial !== true) releases.set(saga.id, deployed)
+          const release = releases.get(saga.id) ?? deployed
           const deployment = { ledger, loop, flows, handle, release, trouble, reject: build.reject }
           return new Interpreter(saga, {
             ...deployment,

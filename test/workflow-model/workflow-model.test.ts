@@ -81,3 +81,8 @@ test.each([
   expect([...ledger.actions].join()).toContain('resumed')
   expect(ledger.violations).toEqual([])
 })
+
+test('a trial replay has the code of its own process, even after a deploy', async () => {
+  const { ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 5485, variantOf(5485))
+  expect(ledger.violations).toEqual([])
+})
