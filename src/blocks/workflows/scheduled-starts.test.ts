@@ -277,7 +277,7 @@ describe('a schedule', () => {
           const keys = [await charge(workflow)]
           for (const id of ['ada', 'bob']) keys.push(await workflow.child(id, child, null, { id }))
           keys.push(await workflow.child('large', child, large))
-          keys.push(await workflow.child('refunded', refunded, large).catch(() => refundKey))
+          await workflow.child('refunded', refunded, large).catch(() => keys.push(refundKey))
           await workflow.step('note', () => charges.push([workflow.id, ...keys]))
         })
         await sleep(app.world, 5_000)
