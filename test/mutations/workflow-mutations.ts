@@ -58,7 +58,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'restored-period-gets-new-keys',
     file: 'blocks/workflows/commits/periods.ts',
-    find: '{ period, ...derived }',
+    find: '{ period, ...derivedIdentity(nonce, seed) }',
     replace: '{ period }',
     source: 'a restore must not charge a renewal again',
     test: '../test/workflow-model/workflow-model.test.ts',

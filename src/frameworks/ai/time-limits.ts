@@ -2,6 +2,7 @@
 // get a signal from here. The SDK itself must not: it would abort a call whose stored steps have yet to be replayed.
 import type { TimeoutConfiguration, ToolExecutionOptions, ToolSet } from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
+import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { stepOf, workflowMark } from './durable-tools.ts'
 import type { OnceCallbacks } from './once-callbacks.ts'
 import { retriesOf } from './side-calls.ts'
@@ -38,7 +39,10 @@ function continuedTimer(pass: FunctionPass | undefined, limitMs: number | undefi
     const timer = new AbortController()
     const abort = (): void => timer.abort(new DOMException(timeIsUp, 'TimeoutError'))
     if (leftMs <= 0) abort()
-    else AbortSignal.timeout(leftMs).addEventListener('abort', abort)
+    else {
+      const waiting = pass.world.timers.after(leftMs, abort)
+      pass.over.addEventListener('abort', () => waiting.cancel())
+    }
     return [timer.signal]
   }
 }
@@ -70,7 +74,9 @@ export class TimeLimits {
   limited<Call extends { readonly abortSignal?: AbortSignal | undefined }>(call: Call): Call {
     const signals = this.#signals().filter((signal) => signal !== undefined)
     if (signals.length === 0) return call
-    return { ...call, abortSignal: AbortSignal.any(signals.concat(call.abortSignal ?? [])) }
+    const linked = new LinkedSignal([...signals, call.abortSignal])
+    this.#pass?.over.addEventListener('abort', () => linked.release())
+    return { ...call, abortSignal: linked.signal }
   }
 
   /** Wraps the application's tool, before it becomes a step. */
