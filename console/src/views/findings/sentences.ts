@@ -154,8 +154,8 @@ export const sentences: Readonly<Record<string, string>> = {
   'run each node on its own machine, and the machines in places that fail independently':
     '每个节点使用单独的机器，并把机器放在故障互不影响的位置',
   'nodes {1} both lead in term {2}': '节点 {1} 在任期 {2} 中同时担任领导者',
-  'this must never happen. Stop all writers, back up each replica, and compare them':
-    '这绝不应发生。停止所有写入方，备份每个副本并进行比较',
+  'this must never happen. Stop all writers, copy the data folder of each node, and compare the replicas':
+    '这绝不应发生。停止所有写入方，复制每个节点的数据目录，并比较各副本',
   'the leader changed {1} times in the last hour, according to node {2}':
     '据节点 {2} 统计，过去一小时领导者更换了 {1} 次',
   'each change stops writes for a moment. Look for slow disks, blocked event loops and lost connections':
