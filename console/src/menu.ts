@@ -1,23 +1,18 @@
 import type { ComponentType } from 'preact'
 import { concerns, gateways, health, isSupervised, locks, services, snapshot } from './live/live-state.ts'
+import { lazyPage } from './parts/lazy-page.tsx'
 import { t } from './text/language.ts'
 import { ActorsView } from './views/actors/actors-view.tsx'
 import { t as actorText } from './views/actors/text.ts'
 import { AlertsView } from './views/alerts/alerts-view.tsx'
 import { t as alertText } from './views/alerts/text.ts'
-import { CachesView } from './views/caches/caches-view.tsx'
 import { t as cacheText } from './views/caches/text.ts'
-import { ComputeView } from './views/compute/compute-view.tsx'
 import { t as computeText } from './views/compute/text.ts'
-import { ConfigView } from './views/config/config-view.tsx'
 import { FaultsView } from './views/faults/faults-view.tsx'
-import { FilesView } from './views/files/files-view.tsx'
 import { t as fileText } from './views/files/text.ts'
 import { GroupsView } from './views/groups-view.tsx'
 import { HealthView } from './views/health-view.tsx'
 import { KeysView } from './views/keys/keys-view.tsx'
-import { LazyLab } from './views/lab/lazy-lab.tsx'
-import { LatencyView } from './views/latency/latency-view.tsx'
 import { t as latencyText } from './views/latency/text.ts'
 import { LocksView } from './views/locks/locks-view.tsx'
 import { LogsView } from './views/logs/logs-view.tsx'
@@ -26,21 +21,17 @@ import { MembersView } from './views/members/members-view.tsx'
 import { OverviewView } from './views/overview-view.tsx'
 import { QueuesView } from './views/queues/queues-view.tsx'
 import { t as queueText } from './views/queues/text.ts'
-import { ResilienceView } from './views/resilience/resilience-view.tsx'
 import { t as resilienceText } from './views/resilience/text.ts'
 import { SchedulesView } from './views/schedules/schedules-view.tsx'
 import { t as scheduleText } from './views/schedules/text.ts'
 import { SearchView } from './views/search/search-view.tsx'
 import { t as searchText } from './views/search/text.ts'
 import { ServicesView } from './views/services-view.tsx'
-import { ShardsView } from './views/shards/shards-view.tsx'
 import { t as shardText } from './views/shards/text.ts'
-import { StreamsView } from './views/streams/streams-view.tsx'
 import { t as streamText } from './views/streams/text.ts'
 import { t as topicText } from './views/topics/text.ts'
 import { TopicsView } from './views/topics/topics-view.tsx'
 import { t as traceText } from './views/traces/text.ts'
-import { TracesView } from './views/traces/traces-view.tsx'
 import { TrafficView } from './views/traffic/traffic-view.tsx'
 import { t as transactionText } from './views/transactions/text.ts'
 import { TransactionsView } from './views/transactions/transactions-view.tsx'
@@ -69,7 +60,7 @@ const needing = (feature: 'hasLog' | 'hasBlobs') => ({
   isShown: () => isOnNode || snapshot.value?.engine?.[feature] === true,
 })
 
-/** Every page, by its place in the address: `#/locks`. */
+/** Every page, by its place in the address: `#/locks`. Large pages that show no work or health are fetched on demand. */
 export const menu = {
   overview: {
     page: isOnNode ? OverviewView : EngineOverview,
@@ -96,36 +87,78 @@ export const menu = {
   },
   search: { page: SearchView, title: () => searchText('title') },
   versions: { page: VersionsView, title: () => versionText('title') },
-  shards: { ...ofNodes, page: ShardsView, title: () => shardText('title') },
+  shards: {
+    ...ofNodes,
+    ...lazyPage(
+      () => shardText('title'),
+      async () => (await import('./views/shards/shards-view.tsx')).ShardsView,
+    ),
+  },
   keys: {
     page: KeysView,
     title: () => t('nav.keys'),
     tally: () => largest(statuses()?.map((status) => status?.keys)),
   },
-  files: { ...needing('hasBlobs'), page: FilesView, title: () => fileText('title') },
+  files: {
+    ...needing('hasBlobs'),
+    ...lazyPage(
+      () => fileText('title'),
+      async () => (await import('./views/files/files-view.tsx')).FilesView,
+    ),
+  },
   locks: { page: LocksView, title: () => t('nav.locks'), tally: () => locks.value.length },
   queues: { page: QueuesView, title: () => queueText('title') },
   topics: { ...needing('hasLog'), page: TopicsView, title: () => topicText('title') },
-  streams: { ...needing('hasLog'), page: StreamsView, title: () => streamText('title') },
+  streams: {
+    ...needing('hasLog'),
+    ...lazyPage(
+      () => streamText('title'),
+      async () => (await import('./views/streams/streams-view.tsx')).StreamsView,
+    ),
+  },
   workflows: { page: TransactionsView, title: () => transactionText('workflows') },
   transactions: { page: TransactionsView, title: () => transactionText('title') },
-  compute: { page: ComputeView, title: () => computeText('title') },
+  compute: lazyPage(
+    () => computeText('title'),
+    async () => (await import('./views/compute/compute-view.tsx')).ComputeView,
+  ),
   actors: { page: ActorsView, title: () => actorText('title') },
-  caches: { page: CachesView, title: () => cacheText('title') },
+  caches: lazyPage(
+    () => cacheText('title'),
+    async () => (await import('./views/caches/caches-view.tsx')).CachesView,
+  ),
   schedules: { page: SchedulesView, title: () => scheduleText('title') },
   services: { page: ServicesView, title: () => t('nav.services'), tally: () => services.value.length },
-  config: { page: ConfigView, title: () => t('nav.config') },
-  resilience: { page: ResilienceView, title: () => resilienceText('title') },
+  config: lazyPage(
+    () => t('nav.config'),
+    async () => (await import('./views/config/config-view.tsx')).ConfigView,
+  ),
+  resilience: lazyPage(
+    () => resilienceText('title'),
+    async () => (await import('./views/resilience/resilience-view.tsx')).ResilienceView,
+  ),
   traffic: {
     page: TrafficView,
     title: () => t('nav.traffic'),
     tally: () => gateways.value.reduce((sum, { stats }) => sum + (stats?.metrics.sessions ?? 0), 0),
   },
   alerts: { page: AlertsView, title: () => alertText('title') },
-  traces: { page: TracesView, title: () => traceText('title') },
-  latency: { page: LatencyView, title: () => latencyText('title') },
+  traces: lazyPage(
+    () => traceText('title'),
+    async () => (await import('./views/traces/traces-view.tsx')).TracesView,
+  ),
+  latency: lazyPage(
+    () => latencyText('title'),
+    async () => (await import('./views/latency/latency-view.tsx')).LatencyView,
+  ),
   logs: { page: LogsView, title: () => logText('title') },
-  lab: { ...ofNodes, page: LazyLab, title: () => t('nav.lab') },
+  lab: {
+    ...ofNodes,
+    ...lazyPage(
+      () => t('nav.lab'),
+      async () => (await import('./views/lab/lab-view.tsx')).LabView,
+    ),
+  },
   /** For clusters that a supervisor on this machine runs. */
   faults: { ...ofNodes, page: FaultsView, title: () => t('nav.faults'), isShown: () => isSupervised.value },
 } satisfies Readonly<Record<View, MenuItem>>

@@ -1,5 +1,6 @@
+import { signal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
-import uPlot from 'uplot'
+import type uPlot from 'uplot'
 import type { Figures } from '../api/types.ts'
 import { columnOf, type FigureName, gapsIn, latestOf, windowSeconds } from '../live/rate-history.ts'
 import { formatCount, formatLatency, formatRate, none } from '../text/format.ts'
@@ -26,15 +27,22 @@ interface RateChartProps {
 const height = 132
 const gridStepsMin = 28
 
+/** Fetched with the first chart: most pages draw none. */
+const library = signal<typeof uPlot | undefined>(undefined)
+
 /** Figures of the last minutes. The window has a fixed length, so that nothing jumps while it fills; where nothing is known it is shaded. */
 export function RateChart({ title, series, figures, unit = 'rate', emptyText }: RateChartProps) {
   const place = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(undefined)
   const names = series.map(({ name }) => name).join(' ')
+  const Plot = library.value
+  useEffect(() => {
+    void import('uplot').then((loaded) => (library.value = loaded.default))
+  }, [])
   useEffect(() => {
     const element = place.current
-    if (element === null) return
-    const made = new uPlot(optionsFor(element, series, unit, locale.value), dataOf(figures, series), element)
+    if (element === null || Plot === undefined) return
+    const made = new Plot(optionsFor(element, series, unit, locale.value), dataOf(figures, series), element)
     plot.current = made
     const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }))
     observer.observe(element)
@@ -43,7 +51,7 @@ export function RateChart({ title, series, figures, unit = 'rate', emptyText }: 
       made.destroy()
       plot.current = undefined
     }
-  }, [theme.value, locale.value, names, emptyText === undefined])
+  }, [Plot, theme.value, locale.value, names, emptyText === undefined])
   useEffect(() => plot.current?.setData(dataOf(figures, series)), [figures])
   return (
     <figure class="panel" data-since={figures[0]?.atMs}>

@@ -37,8 +37,8 @@ export const en = {
   'link.notReadyMeaning':
     'It may still be catching up, or be cut off from the others. The data it shows can be old.',
 
-  'lab.loading': 'Loading the lab …',
-  'lab.failed': 'The lab could not be loaded. Reload the page to try again.',
+  'page.loading': 'Loading …',
+  'page.failed': 'This page could not be loaded. Reload it to try again.',
 
   'part.unreadable': 'This could not be updated. You see the last known state.',
   'signIn.title': 'Sign in',

@@ -37,8 +37,8 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'link.notReady': '提供本页面的节点 {node} 尚未就绪。',
   'link.notReadyMeaning': '它可能还没有追上进度，或与其他节点失去联系：所显示的存储内容可能是旧的。',
 
-  'lab.loading': '正在加载实验室……',
-  'lab.failed': '无法加载实验室。请刷新页面重试。',
+  'page.loading': '正在加载……',
+  'page.failed': '无法加载此页面。请刷新后重试。',
 
   'part.unreadable': '暂时无法读取，显示的是最后一次的结果。',
   'signIn.title': '登录',
