@@ -61,6 +61,9 @@ export interface TwoLevelCacheParts<Value> {
 /** A write, called in its turn (`KeyOrder`). If a newer one has replaced it, it only computes its result. */
 type Change<Result> = (call: WriteOptions, isReplaced?: boolean, findsEntry?: boolean) => Promise<Result>
 
+/** The method that reads a value from the store, past this process's memory. A symbol keeps it out of the public API. */
+export const readShared = Symbol('readShared')
+
 const getOptionNames = ['signal', 'timeout']
 const deleteOptionNames = ['fence', 'signal', 'timeout']
 const setOptionNames = ['ttl', 'tags', 'signal', 'timeout']
@@ -142,6 +145,11 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     if (entry !== undefined) return this.#settings.copy(entry.value) as Value | Loaded
     if (typeof load !== 'function') throw invalidArgument('load', load, 'a function')
     return (await this.#fetched(key, load, options)) as Value | Loaded
+  }
+
+  async [readShared](key: string): Promise<Value | undefined> {
+    if (this.#wait.isAway) throw refusal('unavailable', 'the store does not answer')
+    return (await this.#wait.for(this.#parts.shared.read(key))).found?.value
   }
 
   async set(key: string, value: Value, options: SetOptions & WriteOptions = {}): Promise<boolean> {

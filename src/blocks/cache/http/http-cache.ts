@@ -53,10 +53,12 @@ export function createHttpCache(given: HttpCacheOptions): HttpCache {
   const { world, cache } = options
   assertKnownOptions(options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
   const maxBytes = wholeNumber('maxBytes', options.maxBytes, 1, Number.MAX_SAFE_INTEGER)
-  const storage = cache === undefined ? memoryStorage(world, maxBytes) : sharedStorage(cache)
+  const loadWaitMs = durationArgument('loadWait', options.loadWait)
+  const storage =
+    cache === undefined ? memoryStorage(world, maxBytes) : sharedStorage(world, cache, loadWaitMs)
   const pages = new PageCache(world, storage, {
     maxBodyBytes: wholeNumber('maxBodyBytes', options.maxBodyBytes, 0, 2 ** 30),
-    loadWaitMs: durationArgument('loadWait', options.loadWait),
+    loadWaitMs,
   })
   return {
     get statistics() {

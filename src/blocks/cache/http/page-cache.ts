@@ -10,7 +10,7 @@ import { replyFrom } from './conditions.ts'
 import { judge, usefulMs } from './freshness.ts'
 import { type HttpRequest, type HttpResponse, type ResponseHead, textOf } from './http-message.ts'
 import { type LoadEnd, PageLoad } from './page-load.ts'
-import type { PageStorage } from './page-storage.ts'
+import type { LoadStart, PageStorage } from './page-storage.ts'
 import { matching, selectionOf, storedFor, type StoredPage, type StoredResponse } from './stored-response.ts'
 
 export interface PageCacheOptions {
@@ -67,6 +67,7 @@ export class PageCache {
   readonly #loads = new Map<PageLoad, Promise<unknown>>()
   /** The loads that other requests may wait for. */
   readonly #sharedLoads = new Map<string, Promise<Outcome>>()
+  readonly #starts = new WeakMap<PageLoad, LoadStart>()
   readonly #privatePages = new Set<string>()
   readonly #counts = { hits: 0, staleHits: 0, loads: 0 }
 
@@ -80,9 +81,16 @@ export class PageCache {
     return { ...this.#counts }
   }
 
-  /** Serves a stored response if it may. Otherwise it starts a load, or waits for another's and then looks again. */
   async answer(request: HttpRequest, canLoadInBackground: boolean): Promise<PageAnswer> {
     if (!isRead(request)) return { load: this.#load(request, { isPassThrough: true }) }
+    const answer = await this.#answerRead(request, canLoadInBackground)
+    if (answer.load !== undefined && this.#storage.begin !== undefined)
+      this.#starts.set(answer.load, await this.#storage.begin(storageKeyOf(request.url)))
+    return answer
+  }
+
+  /** Serves a stored response if it may. Otherwise it starts a load, or waits for another's and then looks again. */
+  async #answerRead(request: HttpRequest, canLoadInBackground: boolean): Promise<PageAnswer> {
     const awaited = new Set<string>()
     for (;;) {
       const page = await this.#read(request.url)
@@ -143,7 +151,7 @@ export class PageCache {
       stored,
       isPassThrough,
       ended: (end) => {
-        this.#settle(request, end)
+        this.#settle(load, end)
           .catch((error: unknown) => this.#report(request.url, error))
           .finally(() => {
             this.#loads.delete(load)
@@ -158,10 +166,11 @@ export class PageCache {
   }
 
   /** Acts on a load's end: stores its response, notes that the page is private, or deletes what a write has changed. */
-  async #settle(request: HttpRequest, { outcome, response, head }: LoadEnd): Promise<void> {
+  async #settle(load: PageLoad, { outcome, response, head }: LoadEnd): Promise<void> {
+    const { request } = load
     if (response !== undefined) {
       this.#privatePages.delete(audienceOf(request))
-      await this.#store(request, response)
+      await this.#store(request, response, this.#starts.get(load))
     }
     if (request.method === 'GET') {
       if (outcome === 'private') this.#markPrivate(audienceOf(request))
@@ -183,7 +192,7 @@ export class PageCache {
   }
 
   /** Puts the response first in its page, in place of this request's variant. Older ones go if space is short. */
-  async #store(request: HttpRequest, response: StoredResponse): Promise<void> {
+  async #store(request: HttpRequest, response: StoredResponse, start?: LoadStart): Promise<void> {
     const nowMs = this.#world.clock.wallMs()
     const others = (await this.#read(request.url)).filter(
       (other) => matching([other], request) === undefined && usefulMs(other, nowMs) > 0,
@@ -194,7 +203,7 @@ export class PageCache {
       return bytes <= this.#storage.pageBytesMax
     })
     const ttlMs = Math.max(0, ...page.map((each) => usefulMs(each, nowMs)))
-    if (ttlMs > 0) await this.#storage.set(storageKeyOf(request.url), page, ttlMs)
+    if (ttlMs > 0) await this.#storage.set(storageKeyOf(request.url), page, ttlMs, start)
   }
 
   async #read(url: string): Promise<StoredPage> {

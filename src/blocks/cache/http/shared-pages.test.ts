@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { expect, test, vi } from 'vitest'
 import { waitFor } from '../../../../test/levels/wait-for.ts'
-import { createHttpCache } from './http-cache.ts'
+import { createHttpCache, type HttpCache } from './http-cache.ts'
 import type { SharedPage } from './page-storage.ts'
 
 test('a page that one process has loaded is served by another, with all its bytes', async () => {
@@ -23,6 +23,31 @@ test('a page that one process has loaded is served by another, with all its byte
     await waitFor(async () => expect(await cache.get('http://localhost/logo.png')).toBeDefined())
   }
   expect(calls).toBe(1)
+})
+
+test('a response that was begun before another process deleted the page is not kept', async () => {
+  await using althing = await open('memory:')
+  const [loader, writer] = [1, 2].map(() =>
+    createHttpCache({ world: althing.world, cache: althing.caches.open('pages') }),
+  ) as [HttpCache, HttpCache]
+  const url = 'http://localhost/'
+  let [version, calls] = [1, 0]
+  const ask = loader.fetch(async () => {
+    const response = new Response(String(version), { headers: { 'cache-control': 'max-age=60' } })
+    // The second deletion must be told from the first.
+    if (++calls <= 2) {
+      version++
+      await writer.delete(url)
+    }
+    return response
+  })
+  const text = async () => await (await ask(new Request(url))).text()
+  await waitFor(async () => expect(await text()).toBe('3'))
+  await waitFor(async () => {
+    await text()
+    const { hits } = loader.statistics
+    expect([await text(), loader.statistics.hits]).toEqual(['3', hits + 1])
+  })
 })
 
 test('a response that a store cannot hold is sent and not kept', async () => {
