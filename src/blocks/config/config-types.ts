@@ -36,9 +36,9 @@ export interface OpenConfigOptions<Values> {
 export interface ConfigState<Values = Readonly<Record<string, JsonValue>>> {
   /** The merged values after schema validation, from exactly one global version and one service version. */
   readonly values: Values
-  /** The service's configuration version, or 0 if none has been written. Never decreases. */
+  /** The service's configuration version, or 0 if none has been written. Only a restore can lower it. */
   readonly version: number
-  /** The version of the global layer. Never decreases. */
+  /** The version of the global layer. Only a restore can lower it. */
   readonly globalVersion: number
   /** Where each value comes from: the global configuration, the service's own, or an override for this instance. */
   readonly layers: Readonly<Record<string, ConfigLayer>>

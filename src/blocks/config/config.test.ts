@@ -410,6 +410,23 @@ describe('config: secrets', () => {
     })
   })
 
+  test('a new schema seals the plain values that it calls writeOnly, also after a rollback', async () => {
+    await withBed(async (app) => {
+      const config = serviceOf(app, secretsOf(keyOf('k1', 1)))
+      const schema = z.object({ password: z.string().meta({ writeOnly: true }), user: z.string() })
+      await config.set('api', { password: 'sesame', user: 'ada' }, by)
+      await config.set('api', { password: 'sesame-1' }, { ...by, instance: 'a' })
+      await expect(serviceOf(app).setSchema('api', schema, by)).rejects.toThrow(/no key to encrypt/)
+      for (const write of [() => config.setSchema('api', schema, by), () => config.rollback('api', 2, by)]) {
+        expect(JSON.stringify(await write())).not.toContain('sesame')
+        expect((await config.get('api', { reveal: true })).stable).toMatchObject({
+          values: { password: { value: 'sesame' }, user: { isSecret: false } },
+          instances: { a: { password: { value: 'sesame-1' } } },
+        })
+      }
+    })
+  })
+
   test('a ciphertext that was moved to another key or service is refused; the reader keeps what it had', async () => {
     await withBed(async (app) => {
       const config = serviceOf(app, secretsOf(keyOf('k1', 1)))

@@ -57,6 +57,7 @@ import {
   jsonSchemaFrom,
   preloadValidator,
 } from '../../core/schemas/json-schema.ts'
+import { mapValues } from '../../core/base/map-values.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import { jsonValue } from '../../core/schemas/json-value.ts'
 import { LocalCopyFile } from './local-copy.ts'
@@ -264,7 +265,10 @@ export class ConfigService extends Service {
     return await this.change(scope, { unset: keys, instance: options.instance }, options)
   }
 
-  /** Sets the scope's schema in a new version, or removes it if `undefined`. The current values must satisfy it. */
+  /**
+   * Sets the scope's schema in a new version, or removes it if `undefined`. The current values must satisfy it.
+   * Those that it marks `writeOnly` are encrypted, which needs a master key.
+   */
   async setSchema(
     scope: string,
     schema: JsonSchema | StandardSchema | undefined,
@@ -273,7 +277,7 @@ export class ConfigService extends Service {
     const stored = schema === undefined ? undefined : jsonSchemaFrom(schema)
     const sameValues = newVersion(
       { kind: 'schema' },
-      ({ stable: { values, instances } }) => ({ values, instances }),
+      (before) => this.#withSecretsSealed(scope, before.stable, before.schema),
       undefined,
     )
     return await this.#write(scope, options, async (before, signature) => {
@@ -289,11 +293,12 @@ export class ConfigService extends Service {
   async rollback(scope: string, to: number, options: ConfigChangeOptions): Promise<ConfigDocument> {
     assertAuthor(options)
     options = callOptions(options, changeNames)
-    const { values, instances } = await this.#version(scope, to, options)
+    const old = await this.#version(scope, to, options)
+    const contentOf = ({ schema }: ConfigRecord) => this.#withSecretsSealed(scope, old, schema)
     return await this.#write(
       scope,
       options,
-      newVersion({ kind: 'rollback', of: to }, () => ({ values, instances }), options.release),
+      newVersion({ kind: 'rollback', of: to }, contentOf, options.release),
     )
   }
 
@@ -535,6 +540,18 @@ export class ConfigService extends Service {
       return [key, isSecret ? { secret: this.#parts.box.seal(place, value) } : { value }]
     })
     return Object.fromEntries(stored)
+  }
+
+  /** The content of a version, with the plain values encrypted that the schema marks as secrets. */
+  #withSecretsSealed(scope: string, { values, instances }: StoredVersion, schema: ConfigRecord['schema']) {
+    if (schema === undefined) return { values, instances }
+    const check = new JsonSchemaCheck(schema)
+    const sealed = (layer: StoredVersion['values'], instance?: string) =>
+      mapValues(layer, (stored, key): StoredValue => {
+        if (!('value' in stored && check.isSecret(key))) return stored
+        return { secret: this.#parts.box.seal({ scope, key, instance }, stored.value) }
+      })
+    return { values: sealed(values), instances: mapValues(instances, sealed) }
   }
 
   #boxIfRevealing({ reveal }: ReadConfigOptions): SecretBox | undefined {
