@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { BusService } from '../../src/blocks/bus/bus.ts'
 import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -37,6 +38,8 @@ describe.skipIf(isAbsent)('PostgreSQL behind a PgBouncer', () => {
             code: 'unavailable',
             message: expect.stringContaining('pool_mode = session') as string,
           })
+          await using bus = new BusService({ store, world })
+          await expect(bus.subscribe('news', () => {})).rejects.toThrow('pool_mode = session')
           continue
         }
         await listening

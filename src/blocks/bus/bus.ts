@@ -10,9 +10,10 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { withTimeout } from '../../core/block/call-limit.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Broadcast, CallOptions } from '../../core/contracts/store.ts'
-import { abortedError, settledWithin, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { abortedError, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -217,8 +218,10 @@ export class BusService extends Service {
     await this.#listen(options.signal)
     const { id, stop } = this.#requests.serve(inbox)
     try {
-      const unregister = await this.#withTimeout(options.signal, (signal) =>
-        this.#repliers.announce(id, pattern, signal),
+      const unregister = await this.whileOpen(options.signal, (either) =>
+        withTimeout(this.world, { signal: either, timeout: maxListenMs }, (signal) =>
+          this.#repliers.announce(id, pattern, signal),
+        ),
       )
       const handBack = (): Promise<void> => this.#requests.handBack(inbox)
       const shareBacklog = async (drained: Promise<void>): Promise<void> => {
@@ -316,24 +319,13 @@ export class BusService extends Service {
   }
 
   async #startListening(): Promise<void> {
-    const stop = await this.#withTimeout(undefined, (signal) =>
+    // An engine's own timeout comes first, because its error names the cause.
+    const limits = { signal: this.closing, timeout: maxListenMs + 1_000 }
+    const stop = await withTimeout(this.world, limits, (signal) =>
       this.#broadcast.listen((record) => this.#receive(record), { signal, timeoutMs: maxListenMs }),
     )
     this.held.set(stop, stop)
     if (this.closing.aborted) stop()
-  }
-
-  async #withTimeout<T>(
-    signal: AbortSignal | undefined,
-    work: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const late = (): AlthingError =>
-      new AlthingError('timeout', `the store did not answer within ${maxListenMs} ms`)
-    using limit = new WaitLimit()
-      .endWith(signal)
-      .endWith(this.closing, ({ reason }) => reason)
-      .endAfter(this.world, maxListenMs, late)
-    return await work(limit.signal)
   }
 
   /** Several stores may share one server's broadcast channel. The `scope` names the sender's store. */
