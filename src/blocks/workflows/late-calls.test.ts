@@ -65,3 +65,16 @@ test('a nested call names its own step, whatever runs beside it', async () => {
     .poll(async () => (await runs.status(id)).parked)
     .toContain('"inner" was called inside step "outer",')
 })
+
+test('a nested call is refused after the point of no return too', async () => {
+  let innerRuns = 0
+  const runs = (await opened()).open('run', async (workflow) => {
+    await workflow.pointOfNoReturn()
+    await workflow.step('outer', () => workflow.step('inner', () => ++innerRuns))
+  })
+  const { id } = await runs.start(null)
+  await expect
+    .poll(async () => (await runs.status(id)).parked)
+    .toContain('"inner" was called inside step "outer",')
+  expect(innerRuns).toBe(0)
+})

@@ -181,7 +181,7 @@ export class FunctionPass {
     // After `pointOfNoReturn`, the function also continues outside its turn.
     const mayBeFunction = scheduler.isFunctionsTurn || record.status.isFinal === true
     if (step === undefined) return mayBeFunction ? {} : { isLate: true }
-    if (mayBeFunction) return { within: [step] }
+    if (scheduler.isFunctionsTurn) return { within: [step] }
     const problem = nestedCall(name, [step])
     if (record.quirks?.allowsNesting !== true)
       throw reject(limitError(refusal('invalid-argument', problem, { outerStep: step })))
