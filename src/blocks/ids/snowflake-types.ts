@@ -76,8 +76,8 @@ export interface SnowflakeGenerator {
   /**
    * Returns the next ID synchronously.
    * @throws `unavailable` if the ID might not be unique; `details.cause` is `no-worker`, `clock-back`,
-   * `reserve` or `clock-out-of-range`. Also `overloaded` if sequence numbers run out for longer than
-   * `maxSpin`, or `closed`.
+   * `reserve` or `clock-out-of-range`. Also `overloaded` if one call must wait longer than
+   * `maxSpin` for a sequence number, or `closed`.
    */
   next(): bigint
   /**

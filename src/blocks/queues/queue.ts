@@ -121,8 +121,8 @@ export interface ProcessOptions {
 
 interface InTransaction {
   /**
-   * Your open SQL transaction, from `pg`, postgres.js, Kysely, Drizzle, Knex, Prisma or Sequelize. The job is
-   * added only if it commits. Requires the PostgreSQL engine, on the same database.
+   * Your open SQL transaction, from `pg`, postgres.js, Kysely, Drizzle, Knex, Prisma, Sequelize or TypeORM.
+   * The job is added only if it commits. Requires the PostgreSQL engine, on the same database.
    */
   readonly transaction?: SqlTransaction
 }

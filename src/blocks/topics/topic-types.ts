@@ -38,7 +38,7 @@ export interface TopicOptions<Data> extends TopicConfiguration {
   readonly partitioner?: Partitioner<Data>
   /**
    * What `publish` waits for: full durability (`'quorum'`, the default), one server (`'leader'`), or only
-   * sending (`'none'`).
+   * sending (`'none'`). Only the built-in engines honour it.
    */
   readonly acks?: Acks
   /** How to compress batches of messages. Default: `'none'`. */

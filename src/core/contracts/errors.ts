@@ -13,7 +13,7 @@ export const errorCodes = {
    */
   aborted: { retryable: false },
   /**
-   * No answer came within `timeout` (by default 5 seconds, for blobs 30).
+   * No answer came within `timeout` (by default 5 seconds, for actors 15, for blobs 30).
    * Remedy: Check `outcome`, then try again.
    */
   timeout: { retryable: true },

@@ -140,7 +140,7 @@ export function joinTransaction(transaction: unknown, field = 'transaction'): Sq
   if (isSqlTransaction(transaction)) return queryThrough(withoutPlugins(transaction))
   const message =
     sqlLibraryOf(transaction) === undefined
-      ? `${field} must be a pg client after "begin", or a transaction of postgres.js, Kysely, Drizzle, Knex, Prisma or Sequelize; got ${transaction === null ? 'null' : typeof transaction}`
+      ? `${field} must be a pg client after "begin", or a transaction of postgres.js, Kysely, Drizzle, Knex, Prisma, Sequelize or TypeORM; got ${transaction === null ? 'null' : typeof transaction}`
       : `${field} must be an open transaction, not the pool or database object; pass the argument that your transaction callback receives`
   throw refusal('invalid-argument', message, { field })
 }

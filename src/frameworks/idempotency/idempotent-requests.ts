@@ -33,7 +33,7 @@ export interface IdempotencyOptions<Native> {
   readonly waitTimeout?: Duration
   /**
    * How long a handler may take before its idempotency key is released, so that a retry can run. The first
-   * handler may still be running then. Default: no limit.
+   * handler may still be running then. It must be shorter than the framework's own timeout. Default: no limit.
    */
   readonly timeout?: Duration
 }

@@ -89,7 +89,7 @@ export function createWallApi({ cluster, agents }: WallApiOptions): Hono {
 function assertThisMachine(header: (name: string) => string | undefined): void {
   const host = header('host') ?? ''
   if (loopbackHost.test(host)) return
-  throw new AlthingError('permission-denied', `the Host ${host} is not a name of this machine`, {
+  throw new AlthingError('permission-denied', `the Host ${host} is not a loopback address`, {
     outcome: 'none',
   })
 }

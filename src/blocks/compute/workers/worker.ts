@@ -51,7 +51,7 @@ export interface ComputeWorkerOptions extends MachineOptions {
   readonly address?: string
   /**
    * If the worker dies, its tasks are reassigned within this time. Default: `'10s'`, or as long as it takes to outlast
-   * the `maxOutage` of `open`.
+   * the `maxOutage` of `open`. An explicit `maxOutage` also raises a `ttl` that you set.
    */
   readonly ttl?: Duration
   /** Whether this worker can be elected as the scheduler. At least one must allow it. Default: true. */

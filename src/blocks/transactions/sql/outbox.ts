@@ -57,7 +57,7 @@ export class Outbox<Connection> {
 
   /**
    * Adds a message in your open transaction, and returns its id. On PostgreSQL, the transaction may come from
-   * `pg`, postgres.js, Kysely, Drizzle, Knex, Prisma or Sequelize.
+   * `pg`, postgres.js, Kysely, Drizzle, Knex, Prisma, Sequelize or TypeORM.
    * @throws `invalid-argument` if `transaction` is a pool, or `too-large` for a message over 512 KiB.
    */
   async add(

@@ -55,7 +55,7 @@ export interface WorkflowSchemas<Input = unknown> {
    * Zod, Valibot or ArkType. Default: none.
    */
   readonly schema?: StandardSchema<Input>
-  /** The schema of each signal's payload. Other signals are refused. It also checks updates of these names. Default: none. */
+  /** The schema of each signal's payload. This handle refuses other signals. It also checks updates of these names. Default: none. */
   readonly signals?: NamedSchemas
 }
 

@@ -342,7 +342,7 @@ export interface WorkflowContext<NextInput = unknown> {
    */
   until(name: string, condition: () => unknown, options?: { readonly timeout?: Duration }): Promise<void>
   /**
-   * Registers cleanup that runs when this run ends: by a return, `continueAsNew`, an error, a cancellation or a timeout.
+   * Registers cleanup that runs when this run ends: by a return, `continueAsNew` or a rollback.
    * The newest runs first. Call it before the step that needs it. `terminate` skips it, and lists it as unresolved.
    *
    * @example

@@ -566,7 +566,9 @@ export const operations = {
       ...filter,
       ...details,
       dryRun: optional.boolean('count the matches and the steps that would run again, and change nothing'),
-      includeRejected: optional.boolean("also resume the runs that the workflow's code rejected"),
+      includeRejected: optional.boolean(
+        "also resume runs ended by a rejection, a final error or a wait's timeout",
+      ),
       limit: wholeFrom(1, 1_000).default(1_000),
     },
     answer: z.object({
@@ -579,7 +581,7 @@ export const operations = {
         .array(z.object({ name: words, repeats: whole, keeps: whole, undecided: whole.optional() }))
         .optional()
         .describe('in a dry run: how many workflows would repeat and keep each step'),
-      rejected: optional.whole("in a resume: the matches that the workflow's code rejected"),
+      rejected: optional.whole('in a resume: the matches that need includeRejected'),
       note: words.optional(),
       cursor: words.optional(),
     }),

@@ -6,7 +6,7 @@ import { print } from '../../../cli/output.ts'
 import { countingProgress } from '../../../cli/progress.ts'
 import { withStore } from '../../../blocks/command-store.ts'
 
-/** Adds the command `althing queue import REDIS QUEUE`, which moves a BullMQ queue's jobs to Althing. */
+/** Adds the command `althing queues import REDIS QUEUE`, which moves a BullMQ queue's jobs to Althing. */
 export function registerQueueImportCommand(queues: Command): void {
   addCommand(queues, 'import', {
     about:

@@ -4,13 +4,13 @@ const loopbackHost = /^(127(\.\d{1,3}){3}|localhost|\[::1\])(:\d{1,5})?$/i
 
 /**
  * Throws `permission-denied` for a request from another site's page. A browser sends the page's `Origin` with each
- * write, and other clients send none. `Host` must name this machine, which defeats DNS rebinding. With `isProtected`,
+ * write, and other clients send none. `Host` must be a loopback address, which defeats DNS rebinding. With `isProtected`,
  * callers sign in, so rebinding gains nothing and any host is allowed.
  */
 export function assertOwnPage(request: Request, changesState: boolean, isProtected: boolean): void {
   const host = request.headers.get('host') ?? new URL(request.url).host
   const isLocal = loopbackHost.test(host)
-  if (!isLocal && !isProtected) throw refused(`the Host ${host} is not a name of this machine`)
+  if (!isLocal && !isProtected) throw refused(`the Host ${host} is not a loopback address`)
   if (!changesState) return
   const origin = request.headers.get('origin')
   if (origin !== null && !(isLocal ? isLoopbackOrigin(origin) : isOriginOf(origin, host)))

@@ -50,7 +50,7 @@ export const plugin: CheckServer = async (url, world) => {
   try {
     const topics = await calls.run('read', {}, () => new KafkaAdmin(cluster).facts(null))
     const summary =
-      'this Kafka cluster is safe for topics and at-least-once stream jobs: pass it to open() as the `log` option'
+      'this Kafka cluster is safe for topics and stream jobs: pass it to open() as the `log` option'
     const checks: ServerCheck[] = [{ severity: 'ok', message: summary }]
     for (const { has, risk, advice } of risks) {
       const names = topics
