@@ -61,7 +61,9 @@ export function nodeMiddleware(cache: PageCache): NodeMiddleware {
 function requestOf(request: IncomingMessage & { originalUrl?: string }): HttpRequest | undefined {
   const { method = 'GET', headers, socket } = request
   const target = request.originalUrl ?? request.url ?? ''
-  const host = headers.host ?? ''
+  const host = String(headers[':authority'] ?? headers.host ?? '')
+  // Over HTTP/2 a request may name two hosts, and the handler may go by either.
+  if (host !== (headers.host ?? host)) return undefined
   const protocol = (socket as Partial<TLSSocket>).encrypted === true ? 'https' : 'http'
   const isCertain = /^[\w.-]+(:\d+)?$|^\[[\da-f:.]+\](:\d+)?$/i.test(host) && target.startsWith('/')
   const url = `${protocol}://${host}${target}`
