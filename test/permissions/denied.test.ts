@@ -103,6 +103,9 @@ const cases: [string, Grant[], Grant[]?][] = [
   ['when its keys are revoked', all, noKeys],
 ]
 
+/** These end at once, but keep a lease. Its watch for dead processes is optional, and ends quietly when it is refused. */
+const endWithLease = ['a published event', 'files']
+
 describe.each(Object.entries(uses))('%s', (name, use) => {
   // In CI, each use lacks its keys, and takes one of the other cases in turn.
   const turn = 1 + (Object.keys(uses).indexOf(name) % (cases.length - 1))
@@ -123,7 +126,8 @@ describe.each(Object.entries(uses))('%s', (name, use) => {
         await sleep(world, 30_000)
         const early = (await denials()).length
         // Some uses need no lease, or have ended before the revocation.
-        if (early === 0 && first !== noKeys) return
+        const quiet = later !== undefined && endWithLease.includes(name) ? 1 : 0
+        if (early <= quiet && first !== noKeys) return
         expect(logged).toContainEqual(expect.stringMatching(/needs the permission|has no permission/))
         expect(isWaiting).toBe(false)
         await sleep(world, 30_000)
