@@ -48,7 +48,7 @@ const mailers = althing.workflows.open('mailer', async (workflow, prompt: string
 })
 
 const { id } = await mailers.start('Say hello to Ada')
-const token = await asked.promise // from the link, perhaps days later
+const token = await asked.promise // from the link, perhaps hours later
 console.log(await althing.workflows.resolveToken(token, true)) // accepted
 console.log(await mailers.result(id))
 

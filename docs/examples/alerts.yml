@@ -189,7 +189,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Node {{ $labels.node }} is rejecting requests from callers that exceed their rate limit'
-          description: 'Find the caller in the log of the node. Then slow that caller down, or raise the limit.'
+          description: 'Look for overloaded errors in the logs of your clients. Then slow that caller down, or raise the limit.'
           runbook_url: 'docs/operations/runbook.md#althingratelimited'
       - alert: AlthingOverloaded
         expr: sum by (cluster, place, program) (rate(althing_place_shed_total[120s])) > 1

@@ -19,7 +19,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_SECRET: 'The client secret from `althing access client-secret`.',
     ALTHING_SECRET_FILE: 'A file with that secret. `ALTHING_SECRET` takes precedence.',
     ALTHING_TLS_CA: 'The PEM file of the certificate authority. It is ignored if a secret is set.',
-    ALTHING_TLS_CERT: "The PEM file of the client's certificate.",
+    ALTHING_TLS_CERT: "The PEM file of the client's certificate. It needs `ALTHING_TLS_CA`.",
     ALTHING_TLS_KEY: 'The PEM file of its private key.',
     ALTHING_TLS_SERVER_NAME: "The name to expect in the server's certificate.",
     ALTHING_ENCRYPTION_KEYS:

@@ -51,7 +51,7 @@ const { change } = operationsOn((context) => context)
 export const operations = {
   list: read({
     summary: 'list the caches with their entries, hits and hottest keys',
-    input: { quick: quickField('on Redis, reuse a recent count of the entries') },
+    input: { quick: quickField('on Redis, reuse a count that this process has made recently') },
     answer: z.array(cacheSummary),
     run: (caches, { quick }, call) => caches.list({ ...call, quick }),
     show: formatCaches,

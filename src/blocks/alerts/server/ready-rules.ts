@@ -246,7 +246,8 @@ export const readyRules: readonly AlertRule[] = [
     above: 1,
     for: '15m',
     summary: 'Node {node} is rejecting requests from callers that exceed their rate limit',
-    advice: 'Find the caller in the log of the node. Then slow that caller down, or raise the limit.',
+    advice:
+      'Look for overloaded errors in the logs of your clients. Then slow that caller down, or raise the limit.',
   },
   {
     name: 'AlthingOverloaded',

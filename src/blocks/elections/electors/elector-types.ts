@@ -3,7 +3,7 @@ export type ElectorAlgorithm = (typeof electorAlgorithms)[number]
 
 /** The guarantees of an election algorithm. */
 export interface ElectorGuarantees {
-  /** No two nodes ever lead in the same term. */
+  /** No two nodes lead in the same term. Across restarts, bully and ring need a `folder` for this. */
   readonly oneLeaderPerTerm: 'always'
   /**
    * The assumption under which only one node at a time considers itself the leader: no delayed messages or
