@@ -155,6 +155,17 @@ describe('placement', () => {
     expect(bench.nowMs).toBe(33_000)
   })
 
+  test("small tasks do not starve a larger one under their tenant's max", () => {
+    const bench = new Bench({ reserveAfter: 500, tenants: { a: { max: 0.5 } } }).worker('w', 4).many('a', 2)
+    bench.round()
+    bench.task('never', { tenant: 'a', cpu: 3 }).task('large', { tenant: 'a', cpu: 2 })
+    expect(bench.task('early', { tenant: 'a' }).end('a0').round()).toEqual(['early@w'])
+    bench.nowMs = 500
+    expect(bench.task('late', { tenant: 'a' }).task('other').end('a1').round()).toEqual(['other@w'])
+    expect(bench.end('early').round()).toEqual(['large@w'])
+    expect(bench.end('large').round()).toEqual(['late@w'])
+  })
+
   test('saves no room for a task that could never fit', () => {
     const bench = new Bench({ reserveAfter: 0 })
       .worker('w', 4)

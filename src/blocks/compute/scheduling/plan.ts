@@ -53,6 +53,8 @@ export class Plan {
   readonly #nowMs: number
   readonly #score: FitScore
   readonly #victims = new Set<Run>()
+  /** Tenants at their `max` whose later tasks wait, so that an overdue one gets its turn. */
+  readonly #heldTenants = new Set<string>()
   /** By job id: the hosts that the job's waiting tasks prefer. */
   #awaited: Map<string, Set<string>> | undefined
 
@@ -141,7 +143,13 @@ export class Plan {
     const first = tasks[0] as Task
     if (tasks.some((task) => this.#isPaused(task))) return 'retry-pause'
     if (membersOf(first.id, first).some((id) => runs.has(id))) return 'gang'
-    if (!this.shares.allows(first.tenant, plus(noResources, first.needs, tasks.length))) return 'tenant-limit'
+    if (this.#heldTenants.has(first.tenant)) return 'tenant-limit'
+    const needs = plus(noResources, first.needs, tasks.length)
+    const isOverdue = this.#nowMs - firstSinceMs >= settings.patienceMs
+    if (!this.shares.allows(first.tenant, needs)) {
+      if (isOverdue && this.#fitsOnceTasksEnd(first, needs)) this.#heldTenants.add(first.tenant)
+      return 'tenant-limit'
+    }
     const rooms = this.#allowedByLocality(first)
     const starts = this.#allocateAll(tasks, (task) =>
       this.#best(task, this.#withoutSiblingHosts(task, rooms)),
@@ -152,8 +160,20 @@ export class Plan {
     }
     if (rooms !== this.rooms) return 'locality'
     if (settings.preempt && this.#preempt(tasks)) return 'preempting'
-    if (this.#nowMs - firstSinceMs >= settings.patienceMs) this.#reserveFor(tasks)
+    if (isOverdue) this.#reserveFor(tasks)
     return first.gang === undefined ? 'no-room' : 'gang'
+  }
+
+  /** Whether a worker and the tenant's `max` would take the task, if only services ran. */
+  #fitsOnceTasksEnd(task: Task, needs: Resources): boolean {
+    const services = this.#pool
+      .allRuns()
+      .filter((run) => run.tenant === task.tenant && this.#pool.taskOf(run)?.service)
+    const all = total([needs, ...services.map((run) => run.needs)])
+    return (
+      this.shares.isWithinMax(task.tenant, all) &&
+      this.rooms.some((room) => room.fits(task, room.freeWhenIdle))
+    )
   }
 
   // The workers on which a task may start now, by delay scheduling (Zaharia et al., EuroSys 2010). The choice widens

@@ -30,8 +30,13 @@ export class Shares {
   }
 
   allows(tenant: string, more: Resources): boolean {
+    return this.isWithinMax(tenant, plus(this.#held.get(tenant) ?? noResources, more))
+  }
+
+  /** Whether the tenant may hold this much in all. */
+  isWithinMax(tenant: string, all: Resources): boolean {
     const { most = 1 } = this.#rulesOf(tenant)
-    return most === 1 || this.of(tenant, more) <= most
+    return most === 1 || dominantShare(all, this.#total) <= most
   }
 
   /** Whether one tenant may preempt another. The loser must not fall behind the winner, or they would swap forever. */
