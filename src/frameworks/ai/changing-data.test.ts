@@ -132,6 +132,30 @@ test.each(['generateText', 'agent'])('a replay of %s stops where its history did
   }),
 )
 
+test("the downtime after a crash does not use up the SDK's timeout", () =>
+  simulate(async (app, bed) => {
+    const began = Promise.withResolvers<void>()
+    const open = (own: App, worker: boolean) => {
+      const model = modelOf((request) =>
+        roundOf(request) === 0 ? [call('1', 'slow'), finish('tool-calls')] : [...text('Done'), finish()],
+      )
+      const slow = tool({ inputSchema, execute: () => (began.resolve(), sleep(own.world, 1_000)) })
+      const answer = answerWith(model, { tools: { slow }, timeout: 600_000 })
+      return openChat(althingOf(own), 'chat', { worker, answer })
+    }
+    const first = bed.spawn('first', async (own) => void open(own, true))
+    const chat = open(app, false)
+    const page = new ChatPage((request) => chat.handle(request, { user: 'ada' }))
+    const asking = page.sendMessage({ text: 'Hi' })
+    await began.promise
+    await sleep(app.world, 500)
+    first.crash()
+    await sleep(app.world, 660_000)
+    bed.spawn('second', async (own) => void open(own, true))
+    await asking
+    expect(lastOf(page).at(-1)).toBe('Done')
+  }))
+
 test('a callback that returned while a slow tool ran is not repeated after a crash', () =>
   simulate(async (app, bed) => {
     const ended: string[] = []

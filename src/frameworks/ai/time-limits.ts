@@ -26,12 +26,15 @@ const noSignals: Signals = () => []
 /**
  * Continues a timer that an earlier pass started at this point, just before its next step. A wait of the workflow
  * restarts it, as an approval ends a call of the SDK alone. An operator's resume lifts it.
+ *
+ * It continues only into the retry of a failed step. After a crash or a deploy, the downtime alone would use it up.
  */
 function continuedTimer(pass: FunctionPass | undefined, limitMs: number | undefined): Signals {
   if (pass === undefined || limitMs === undefined) return noSignals
   const steps = [...pass.unreachedSteps]
   const first = steps[0]
   if (first === undefined || (pass.rerunId !== undefined && !pass.wasRestarted)) return noSignals
+  if (!steps.some(({ state, failures }) => state === 'open' && failures > 0)) return noSignals
   const waits = steps.filter(({ kind }) => kind !== 'step')
   return () => {
     const startMs = Math.max(first.atMs, ...waits.map(({ name }) => pass.recorded(name)?.endMs ?? 0))
