@@ -21,8 +21,8 @@ const disturbances: Record<string, SimulatedDisturbance> = {
     await firstHalf(async () => void backups.push(await site.backUp()))
     site.loseOldCluster()
     const next = await site.restore(backups[0] as Backup)
-    // Until these leases end, discovery rightly lists the old instances.
-    await sleep(site.world, 20_000)
+    // Until these leases end, discovery rightly lists the old instances, and the old host has the actors.
+    await sleep(site.world, 45_000)
     return next
   },
   async 'migrated to a folder'(firstHalf, old, site) {

@@ -19,6 +19,12 @@ const upgradeSteps: readonly {
     before: '      { live: output(workflow.id) },',
     after: '{ onApproval: ({ token }) => althing.workflows.resolveToken(token, true).then(console.log) },',
   },
+  // Seeds take another course, so the example's bug now shows with one fault.
+  {
+    file: 'test/documented-examples/start.ts',
+    before: String.raw`Faults \(2\b.*\n.*`,
+    after: String.raw`Faults \(1\b.*`,
+  },
 ]
 
 export function applyUpgradeSteps(folder: string): void {
