@@ -91,13 +91,13 @@ describe.concurrent.each([
     const url = `${server.url}?${place}=case${faults.indexOf(fault)}`
     const proxy = await TcpProxy.start(server.address)
     onTestFinished(() => proxy.close())
-    const holder = inContainer(fixture('order-worker'), [
+    const holder = inContainer(fixture('status-worker'), [
       url.replace(server.address, proxy.address),
       'holder',
     ])
     onTestFinished(() => holder.kill())
     for (const work of ['pending', 'charge']) await holder.event({ event: 'began', work })
-    const other = inContainer(fixture('order-worker'), [url, 'other'])
+    const other = inContainer(fixture('status-worker'), [url, 'other'])
     onTestFinished(() => other.kill())
     await other.event({ event: 'ready' })
     await pause(5_000)
