@@ -1,8 +1,8 @@
 // What operators do to servers. Each incident is prepared at the point that its copy goes back to, and then strikes.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { openBlobs } from 'althing'
 import { vi } from 'vitest'
+import { openOwnBlobs } from '../../../src/blocks/files/adapters/paired-blobs.ts'
 import { waitTimeoutMs } from '../../levels/level.ts'
 import { binaryFolder, PostgresServer, urlAt } from '../servers/postgres-server.ts'
 import { RedisServer, syncsAlways } from '../servers/redis-server.ts'
@@ -116,7 +116,7 @@ export async function redisPart(undo: Undo): Promise<Part> {
 }
 
 async function loseNewer(url: string, copyUrl: string): Promise<string> {
-  const [live, copy] = [await openBlobs(url, s3Login), await openBlobs(copyUrl, s3Login)]
+  const [live, copy] = [await openOwnBlobs(url, s3Login), await openOwnBlobs(copyUrl, s3Login)]
   const kept = new Set((await copy.list()).blobs.map(({ key }) => key))
   for (const { key } of (await live.list()).blobs) if (!kept.has(key)) await live.delete(key)
   await Promise.all([live.close(), copy.close()])
@@ -128,7 +128,7 @@ export function bucketPart(server: S3Server, name: string): Part {
   return {
     url,
     async prepare(incident) {
-      const [from, to] = [await openBlobs(url, s3Login), await openBlobs(copyUrl, s3Login)]
+      const [from, to] = [await openOwnBlobs(url, s3Login), await openOwnBlobs(copyUrl, s3Login)]
       if (incident !== 'drop')
         for (const { key } of (await from.list()).blobs) await to.put(key, (await from.get(key)).body)
       await Promise.all([from.close(), to.close()])
