@@ -10,7 +10,7 @@ const allowed = [
   /^dist\/chunks\/src-frameworks-(langgraph|openai-agents)-[\w-]+\.mjs$/,
   /^dist\/(console|lab|wall)\/licenses\.txt$/,
   /^dist\/src\/.*(\.d\.ts|index\.d\.cts|(index|main)\.c?js|(-worker|-thread)\.js)$/,
-  /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
+  /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/.-]+\.(html|css|js|svg)$/,
   /^dist\/apps\/agora\/src\/(worker|load|populate|wall)\.js$/,
   /^apps\/starter\/(agents\/)?(README\.md|AGENTS\.md|chat\.html|gitignore|src\/[\w.-]+\.ts)$/,
   /^apps\/starter\/next\/(README\.md|gitignore|next\.config\.mjs|(tsconfig|vercel)\.json|src\/.+\.tsx?)$/,
