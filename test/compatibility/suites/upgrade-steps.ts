@@ -1,5 +1,5 @@
 // The changelog's steps that the newest release's own examples need. Empty this list after a release.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const upgradeSteps: readonly {
@@ -27,7 +27,8 @@ const upgradeSteps: readonly {
   },
 ]
 
+/** The folder may hold only a part of the release. */
 export function applyUpgradeSteps(folder: string): void {
-  for (const { file, before, after } of upgradeSteps)
+  for (const { file, before, after } of upgradeSteps.filter((step) => existsSync(join(folder, step.file))))
     writeFileSync(join(folder, file), readFileSync(join(folder, file), 'utf8').replace(before, after))
 }
