@@ -30,9 +30,7 @@ import { ServicesView } from './views/services-view.tsx'
 import { t as shardText } from './views/shards/text.ts'
 import { t as streamText } from './views/streams/text.ts'
 import { t as topicText } from './views/topics/text.ts'
-import { TopicsView } from './views/topics/topics-view.tsx'
 import { t as traceText } from './views/traces/text.ts'
-import { TrafficView } from './views/traffic/traffic-view.tsx'
 import { t as transactionText } from './views/transactions/text.ts'
 import { TransactionsView } from './views/transactions/transactions-view.tsx'
 import { t as versionText } from './views/versions/text.ts'
@@ -108,7 +106,13 @@ export const menu = {
   },
   locks: { page: LocksView, title: () => t('nav.locks'), tally: () => locks.value.length },
   queues: { page: QueuesView, title: () => queueText('title') },
-  topics: { ...needing('hasLog'), page: TopicsView, title: () => topicText('title') },
+  topics: {
+    ...needing('hasLog'),
+    ...lazyPage(
+      () => topicText('title'),
+      async () => (await import('./views/topics/topics-view.tsx')).TopicsView,
+    ),
+  },
   streams: {
     ...needing('hasLog'),
     ...lazyPage(
@@ -138,8 +142,10 @@ export const menu = {
     async () => (await import('./views/resilience/resilience-view.tsx')).ResilienceView,
   ),
   traffic: {
-    page: TrafficView,
-    title: () => t('nav.traffic'),
+    ...lazyPage(
+      () => t('nav.traffic'),
+      async () => (await import('./views/traffic/traffic-view.tsx')).TrafficView,
+    ),
     tally: () => gateways.value.reduce((sum, { stats }) => sum + (stats?.metrics.sessions ?? 0), 0),
   },
   alerts: { page: AlertsView, title: () => alertText('title') },
