@@ -1,6 +1,6 @@
 // The features that generated workflows lack, through the public API, on a store whose runs are in tables.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { signalKinds } from '../../src/blocks/workflows/adapters/postgres/sql/tables.ts'
+import { signalKinds, stateCodes } from '../../src/blocks/workflows/adapters/postgres/sql/tables.ts'
 import { engine } from '../../src/blocks/workflows/api/workflow-service.ts'
 import { postgres, reject, type WorkflowContext } from '../../src/blocks/workflows/index.ts'
 import { testRunSearch } from '../../src/blocks/workflows/storage/run-search-cases.test-support.ts'
@@ -439,6 +439,20 @@ describe.skipIf(isAbsent)('on tables', () => {
       expect(begun.filter((id) => id.length === 2 && id[0] === name)).toEqual(idsOf(name))
     expect(await first!.start(null, { id: 'a0', key: 'ada' })).toMatchObject({ isNew: false })
     await first!.run(null, { key: 'ada' })
+  })
+
+  test('a quick count is complete above 10,000 runs, and fresh below', async () => {
+    const { schema, caller, pool } = await scene()
+    await caller.workflows.open('order').start(null, { id: 'o' })
+    await pool.query(`insert into ${schema}.runs (name, id, run, state, started_ms, last_signal, input, head, bytes, stamp)
+      select name, id || n, gen_random_uuid(), state, started_ms, last_signal, input, head, bytes, stamp
+      from ${schema}.runs, generate_series(1, 20000) n`)
+    const counts = async () => (await caller.workflows.unfinished({ quick: true, limit: 0 })).counts
+    expect(await counts()).toEqual([{ name: 'order', open: 20_001, failing: 0, parked: 0 }])
+    await pool.query(`update ${schema}.runs set state = ${stateCodes.parked} where id = 'o1'`)
+    expect(await counts()).toMatchObject([{ open: 20_001, parked: 1 }])
+    await pool.query(`delete from ${schema}.runs where length(id) > 2`)
+    expect(await counts()).toMatchObject([{ open: 10, parked: 1 }])
   })
 
   test('the plans that were made for empty tables find a run by its id', async () => {

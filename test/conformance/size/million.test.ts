@@ -68,6 +68,9 @@ async function storeOriginals(url: string, admin: pg.Client): Promise<void> {
   await expect.poll(async () => (await workflow.status('w')).openSteps).toHaveLength(1)
   await althing.queues.open('mail').add('x', { id: 'j' })
   await althing.close()
+  // Without an ended run, the table of steps would be empty and cost no buffer, but only at the first size.
+  await using worker = await open(url)
+  await starts['workflow worker']!(worker)
   await admin.query('create table originals as select * from althing.jobs')
 }
 

@@ -46,6 +46,17 @@ const pageSize = 500
 const maxReads = 40
 const maxCounted = 10_000
 const fewRuns = 100
+/** Quick listings reuse a count over `maxCounted` this long for each run in it: 10 s for a million. */
+const reuseMsPerRun = 0.01
+
+interface NameCounts {
+  readonly name: string
+  sum(codes: readonly number[]): number
+  isCapped(codes: readonly number[]): boolean
+}
+
+/** By a store's connection, because each scrape of the metrics has a search of its own. */
+const fullCounts = new WeakMap<object, { readonly counts: NameCounts[]; readonly untilMs: number }>()
 
 /** Where a page ends. `part` is a start time, `open` or `ended`. */
 interface Position {
@@ -169,8 +180,9 @@ export class TableSearch implements RunSearch {
     }))
   }
 
-  async unfinished(limit: number, _: boolean, options: CallOptions): Promise<OpenRuns> {
-    const counts = (await this.#count(codesOf.open, null, options)).map(({ name, sum }) => ({
+  async unfinished(limit: number, isQuick: boolean, options: CallOptions): Promise<OpenRuns> {
+    const found = await (isQuick ? this.#countQuickly(options) : this.#count(codesOf.open, null, options))
+    const counts = found.map(({ name, sum }) => ({
       ...{ name, open: sum(codesOf.open), failing: sum(codesOf.failing), parked: sum(codesOf.parked) },
     }))
     const order = `r.state not in (${codesOf.parked.join()}), r.state not in (${codesOf.failing.join()}), r.started_ms`
@@ -211,14 +223,35 @@ export class TableSearch implements RunSearch {
     return `(${names}) n, unnest('{${codes.join()}}'::smallint[]) s(code)`
   }
 
-  async #count(codes: readonly number[], max: number | null, options: CallOptions) {
+  /** Counts the open runs. A full count reads an index entry for each, so only small counts are always fresh. */
+  async #countQuickly(options: CallOptions): Promise<Omit<NameCounts, 'isCapped'>[]> {
+    const fresh = await this.#count(codesOf.open, maxCounted, options)
+    if (!fresh.some(({ isCapped }) => isCapped(codesOf.open))) return fresh
+    const { world, connection } = this.#calls.access
+    const nowMs = world.clock.monotonicMs()
+    const last = fullCounts.get(connection)
+    if (last === undefined || nowMs >= last.untilMs) {
+      const counts = await this.#count(codesOf.open, null, options)
+      const runs = counts.reduce((total, { sum }) => total + sum(codesOf.open), 0)
+      fullCounts.set(connection, { counts, untilMs: nowMs + runs * reuseMsPerRun })
+      return counts
+    }
+    return fresh.map(({ name, sum, isCapped }) => {
+      const full = last.counts.find((each) => each.name === name)
+      const sumOf = (codes: readonly number[]): number =>
+        isCapped(codes) ? Math.max(sum(codes), full?.sum(codes) ?? 0) : sum(codes)
+      return { name, sum: sumOf }
+    })
+  }
+
+  async #count(codes: readonly number[], max: number | null, options: CallOptions): Promise<NameCounts[]> {
     const count = `select count(*) from (select from ${this.#schema}.runs where name = n.name and state = s.code limit $1) some_runs`
     const rows = `select json_build_array(n.name, json_object_agg(s.code, (${count}))) from ${this.#namesAndStates(codes)} group by n.name order by n.name`
     const found = await this.#list<[name: string, countsByCode: Record<number, number>]>(rows, [max], options)
     return found.map(([name, counts]) => ({
       name,
-      sum: (some: readonly number[]) => some.reduce((total, code) => total + (counts[code] ?? 0), 0),
-      isCapped: (some: readonly number[]) => some.some((code) => counts[code] === max),
+      sum: (some) => some.reduce((total, code) => total + (counts[code] ?? 0), 0),
+      isCapped: (some) => some.some((code) => counts[code] === max),
     }))
   }
 
