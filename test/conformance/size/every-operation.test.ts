@@ -13,7 +13,7 @@ import type { BlockMetrics } from '../../../src/server/metrics/block-metrics.ts'
 import { postgresUnavailable } from '../../engines/servers/postgres-server.ts'
 import { redisUnavailable } from '../../engines/servers/redis-server.ts'
 import { type MeteredServer, meteredPostgres, meteredRedis, workOf } from './metered-servers.ts'
-import { inputs, type Population, populations, scans } from './populations.ts'
+import { inputs, type Population, populations, scans, scansOnPostgres } from './populations.ts'
 import { processFindings, workFindings } from '../../../src/programs/diagnosis/work-findings.ts'
 
 type Calls = Record<string, () => Promise<unknown>>
@@ -85,7 +85,11 @@ async function readsOf(
   return calls
 }
 
-async function expectFlatCosts(server: MeteredServer, population: (typeof grown)[number]): Promise<void> {
+async function expectFlatCosts(
+  server: MeteredServer,
+  population: (typeof grown)[number],
+  known: typeof scans,
+): Promise<void> {
   const althing = await open(server.url, { timeout: '1m' })
   onTestFinished(() => althing.close())
   const read = meter(althing.raw)
@@ -117,7 +121,7 @@ async function expectFlatCosts(server: MeteredServer, population: (typeof grown)
         .filter((unit) => large[unit] > 3 * small[name]![unit] + slack[unit])
         .map((unit) => `${name}: ${unit} grew from ${small[name]![unit]} to ${large[unit]}`)
     }
-    if (name in scans) expect(await excess(), `${name} is no longer a scan`).not.toEqual([])
+    if (name in known) expect(await excess(), `${name} is no longer a scan`).not.toEqual([])
     // Watches may still be catching up with the growth.
     else await expect.poll(excess, { timeout: 20_000, interval: 500 }).toEqual([])
   }
@@ -155,6 +159,8 @@ describe.for([
     const needsBlobs = population.name === 'files' && start === meteredRedis
     const options =
       isMissing || needsBlobs ? { skip: true } : { tags: inCi.test(population.name) ? [] : ['long'] }
-    test(`${population.name}: only the listed scans grow`, options, () => expectFlatCosts(server, population))
+    test(`${population.name}: only the listed scans grow`, options, () =>
+      expectFlatCosts(server, population, start === meteredPostgres ? scansOnPostgres : scans),
+    )
   }
 })

@@ -283,3 +283,8 @@ export const scans: Readonly<Record<string, string>> = {
   'service.list': 'returns every live instance',
   'sessions.workers': 'groups all connected sessions',
 }
+
+export const scansOnPostgres: typeof scans = {
+  ...scans,
+  'workflows.list': 'counts up to 10,000 open runs, and reads the rows of those not yet vacuumed',
+}
