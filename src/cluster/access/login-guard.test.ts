@@ -23,7 +23,7 @@ function waitMs(guard: LoginGuard, address: string): number {
 }
 
 describe('an address that fails to sign in', () => {
-  test('has five tries, then waits, twice as long each time and a minute at most', () => {
+  test('may fail five times freely, then waits, twice as long each time and a minute at most', () => {
     const clock = new HandClock()
     const guard = new LoginGuard(clock)
     for (let i = 0; i < 5; i++) guard.failed('10.0.0.1:999')
