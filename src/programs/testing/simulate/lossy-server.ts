@@ -11,6 +11,7 @@ export class LossyServer {
   readonly #simulation: Simulation
   readonly #listeners = new Set<() => void>()
   readonly #carefulCalls = new Set<object>()
+  readonly #leaseIds = new Set<number>()
 
   constructor(simulation: Simulation) {
     this.#simulation = simulation
@@ -28,6 +29,13 @@ export class LossyServer {
     this.#carefulCalls.add(call)
     this.#simulation.after(timeoutMs, () => this.#carefulCalls.delete(call))
     await work().finally(() => this.#carefulCalls.delete(call))
+  }
+
+  /** Returns false if a client has been given this id before. */
+  claimLeaseId(lease: number): boolean {
+    if (this.#leaseIds.has(lease)) return false
+    this.#leaseIds.add(lease)
+    return true
   }
 
   /** Call it at each start of the server. Returns the world that the server must use. */

@@ -123,7 +123,7 @@ export class ModelledStore extends ClusterStore {
     const { limits, leaseTtlStepMs: stepMs = 1, exactlyOnce } = this.capabilities
     validateMutation(mutation)
     if (mutation.type === 'grantLease')
-      return await super.mutate({ ...mutation, ttlMs: Math.ceil(mutation.ttlMs / stepMs) * stepMs }, options)
+      return await this.#grantLease(Math.ceil(mutation.ttlMs / stepMs) * stepMs, options)
     if (mutation.type !== 'txn') return await super.mutate(mutation, options)
     const tooLarge = limits && checkRequest(mutation, limits)
     if (tooLarge !== undefined) throw tooLarge
@@ -135,5 +135,15 @@ export class ModelledStore extends ClusterStore {
     if (strike === undefined) return reply
     strike.tell(`the answer of ${this.#engine} to a write is lost`)
     throw new AlthingError('unavailable', `${this.#engine} did not answer`, { outcome: 'unknown' })
+  }
+
+  /** Like Redis and PostgreSQL, this skips the ids of the leases that a failover has lost. */
+  async #grantLease(ttlMs: number, options: CallOptions): Promise<StoreReply> {
+    for (;;) {
+      const reply = await super.mutate({ type: 'grantLease', ttlMs }, options)
+      if (!reply.ok || reply.type !== 'grantLease') return reply
+      if (this.#faults.lossy?.claimLeaseId(reply.lease) ?? true) return reply
+      await super.mutate({ type: 'revokeLease', lease: reply.lease }, options)
+    }
   }
 }
