@@ -21,6 +21,11 @@ export class CommandStamps {
     this.session = session
   }
 
+  /** How many commands were numbered from the oldest outstanding one on. The store keeps a reply for each. */
+  get unacknowledged(): number {
+    return this.#next - (this.#first?.sequence ?? this.#next)
+  }
+
   take(): OutstandingStamp {
     const acknowledged = (this.#first?.sequence ?? this.#next) - 1
     const sequence = this.#next++

@@ -2,7 +2,7 @@ import { Slots } from '../../core/admission/slots.ts'
 import { AlthingError, errorFromJson, refusal } from '../../core/contracts/errors.ts'
 import { decodeCommand, encodeCommand, encodeMutation } from '../../core/model/codec.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
-import { CommandStamps, type OutstandingStamp } from '../../cluster/client/command-stamps.ts'
+import { CommandStamps } from '../../cluster/client/command-stamps.ts'
 import type { Abandon, LogWriter } from './log-writer.ts'
 
 export type ReplyCallback = (error: AlthingError | undefined, reply: StoreReply | undefined) => void
@@ -18,7 +18,6 @@ const maxWaiting = 20_000
 interface Submission {
   data: Uint8Array
   readonly done: ReplyCallback
-  stamp: OutstandingStamp | undefined
   abandon: Abandon
 }
 
@@ -30,7 +29,7 @@ export class SessionCommands {
   readonly #writer: LogWriter
   readonly #ownerKey: () => string
   #stamps: CommandStamps | undefined
-  /** Commands that wait for a session: at most {@link maxSent}. */
+  /** Commands that wait for a session, or for the reply to a late command: at most {@link maxSent}. */
   readonly #waiting = new Set<Submission>()
   readonly #slots = new Slots(maxSent)
   #isOpening = false
@@ -60,7 +59,7 @@ export class SessionCommands {
       leave()
       done(error, reply)
     }
-    const submission: Submission = { data, done: end, stamp: undefined, abandon: () => 'none' }
+    const submission: Submission = { data, done: end, abandon: () => 'none' }
     if (turn === undefined) this.#send(submission)
     else
       void turn.then(() => {
@@ -71,7 +70,6 @@ export class SessionCommands {
     return () => {
       leave()
       this.#waiting.delete(submission)
-      if (submission.stamp !== undefined) this.#stamps?.settle(submission.stamp)
       return submission.abandon()
     }
   }
@@ -105,25 +103,43 @@ export class SessionCommands {
 
   #send(submission: Submission): void {
     const stamps = this.#stamps
-    if (stamps === undefined) return this.#waitForSession(submission)
+    if (stamps === undefined || stamps.unacknowledged >= maxSent) return this.#hold(submission)
     const stamp = stamps.take()
-    submission.stamp = stamp
     submission.data = encodeMutation(decodeCommand(submission.data) as StoreMutation, stamp)
     const item = { kind: 'command', data: submission.data } as const
-    submission.abandon = this.#writer.write(item, (error, result, isRepeated) => {
+    const abandon = this.#writer.write(item, (error, result, isRepeated) => {
       stamps.settle(stamp)
       const reply = result as StoreReply | undefined
       const isExpired = reply?.ok === false && reply.error.code === 'session-expired'
       if (isExpired && this.#stamps === stamps) this.#stamps = undefined
+      this.#sendHeld()
       // The only transmission was refused, so the command can be sent again in another session.
       if (isExpired && !isRepeated) this.#send(submission)
       else submission.done(error, reply)
     })
+    submission.abandon = () => {
+      stamps.settle(stamp)
+      this.#sendHeld()
+      return abandon()
+    }
   }
 
-  #waitForSession(submission: Submission): void {
+  #sendHeld(): void {
+    for (const submission of this.#waiting) {
+      if (this.#stamps === undefined) return this.#openOnce()
+      if (this.#stamps.unacknowledged >= maxSent) return
+      this.#waiting.delete(submission)
+      this.#send(submission)
+    }
+  }
+
+  #hold(submission: Submission): void {
     submission.abandon = () => 'none'
     this.#waiting.add(submission)
+    if (this.#stamps === undefined) this.#openOnce()
+  }
+
+  #openOnce(): void {
     if (!this.#isOpening) this.open(() => undefined)
   }
 }
