@@ -36,6 +36,7 @@ export const permissions: Readonly<Record<string, Permissions>> = {
   discovery: using('discovery'),
   election: using('elections'),
   'election-protocols': using('elections'),
+  encryption: using('workflows', '/althing/encryption'),
   'event-sourcing': using('topics'),
   'exactly-once': using('topics', 'total'),
   fencing: using('locks'),
