@@ -28,7 +28,7 @@ const uncounted: Record<string, string> = {
 }
 
 /** The warm-up gives each process its first call, which may open a lease or read a list. */
-const [operations, warmUpGapMs, gapMs] = [25, 30, 150]
+const warmUpGapMs = 30
 /** A multiple of most background periods, so that the idle window cancels them. */
 const periodMs = 5_000
 /** These take their first lease late, for a report. A shared limit then reads up to 32 reports every 10 s. */
@@ -41,6 +41,8 @@ async function measure(name: string, workload: Workload, size: number) {
   const [settleMs, windowMs] = [lateCache, lateLimit].includes(name)
     ? [12_000, 2 * periodMs]
     : [1_500, periodMs]
+  // A limit's reports come at random times, and would drown out a few operations.
+  const [operations, gapMs] = name === lateLimit ? [400, 20] : [25, 150]
   const { simulation } = new TestBed(1)
   let startMs = 0
   const warmUpMs = size * warmUpGapMs + settleMs
