@@ -21,7 +21,7 @@ const unavailable = namespacesUnavailable()
 const cluster = securedCluster(
   3,
   `--http 0.0.0.0:7500 --http-insecure --dns 0.0.0.0:8600 --dns-insecure
-   --etcd 0.0.0.0:2379 --zookeeper 0.0.0.0:2181 --door-insecure`,
+   --etcd 0.0.0.0:2379 --zookeeper 0.0.0.0:2181 --endpoint-insecure`,
 )
 
 const onAnyStore: ProbeName[] = ['watch', 'shortTimeout', 'lock', 'queue', 'bus', 'cache', 'actors']
