@@ -18,6 +18,8 @@ export class ChatClient {
   readonly answers: string[] = []
   readonly #fleet: Fleet
   readonly #signal: AbortSignal
+  #lastMessageId = ''
+  #isStopped = false
 
   constructor(fleet: Fleet, agent: string, signal: AbortSignal) {
     this.agent = agent
@@ -25,8 +27,9 @@ export class ChatClient {
     this.#signal = signal
   }
 
-  /** Approves every call. With its key, a repeated POST joins its turn, so a cut response is simply asked for again. */
+  /** Approves every call until Stop. With its key, a repeated POST joins its turn, so a cut response is simply asked for again. */
   async ask(turn: number): Promise<void> {
+    this.#isStopped = false
     let next: UIMessage | undefined = {
       id: `${turn}`,
       role: 'user',
@@ -39,12 +42,14 @@ export class ChatClient {
         message?.parts.filter(isToolUIPart).filter(({ state }) => state === 'approval-requested') ?? []
       for (const part of asked)
         Object.assign(part, { state: 'approval-responded', approval: { ...part.approval, approved: true } })
-      next = asked.length > 0 ? message : undefined
+      next = asked.length > 0 && !this.#isStopped ? message : undefined
     }
   }
 
   async stop(): Promise<void> {
-    await this.#repeat(() => this.#fetch('/chat/main/stream', { method: 'DELETE' }))
+    this.#isStopped = true
+    const path = `/chat/main/stream?message=${this.#lastMessageId}`
+    await this.#repeat(() => this.#fetch(path, { method: 'DELETE' }))
   }
 
   /** The text of each stored message. */
@@ -53,6 +58,7 @@ export class ChatClient {
   }
 
   async #follow(turn: number, sent: UIMessage): Promise<UIMessage | undefined> {
+    this.#lastMessageId = sent.id
     const transport = new DefaultChatTransport({
       headers: { 'idempotency-key': sent.id },
       fetch: (_, options) => this.#fetch('/chat', options),
@@ -66,8 +72,10 @@ export class ChatClient {
       watch,
     )
     let message = sent.role === 'assistant' ? structuredClone(sent) : undefined
-    for await (message of readUIMessageStream({ stream, message, terminateOnError: true }))
+    for await (message of readUIMessageStream({ stream, message, terminateOnError: true })) {
       this.answers[turn] = textOf(message)
+      this.#lastMessageId = message.id
+    }
     if (last === 'finish') return message
     if (last !== 'abort') throw new Error('the stream was cut')
     this.answers[turn] += 'stopped'

@@ -11,7 +11,7 @@ const { url } = await startScriptedModel(async function* ({ messages }) {
   if (question === 'slow') for (;;) yield await sleep(200, '')
 })
 Object.assign(process.env, { MODEL_URL: url, MODEL: 'scripted' })
-const { historyOf, openAgents, save } = await import('./dist/agents.js')
+const { historyOf, openAgents } = await import('./dist/agents.js')
 const { openTurns } = await import('./dist/turns.js')
 const althing = await open('memory:', { logger: { log() {} } })
 const agents = openAgents(althing)
@@ -23,8 +23,7 @@ function ask(user, text) {
     id: 'main',
     message: { id: text, role: 'user', parts: [{ type: 'text', text }] },
   })
-  const messages = (sent) => save(agents, user, sent.messages.at(-1))
-  return chat.handle(new Request('http://127.0.0.1/chat', { method: 'POST', body }), { user, messages })
+  return chat.handle(new Request('http://127.0.0.1/chat', { method: 'POST', body }), { user })
 }
 
 const turnOf = async (key) => (await althing.workflows.search({ name: 'turn', key })).runs[0].id
