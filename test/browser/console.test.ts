@@ -349,6 +349,9 @@ test('a cache shows where its answers come from; an entry is looked up and delet
   await page.getByText('Deleted entries: 2.').waitFor()
   expect(await page.locator('main b, main i').count()).toBe(0)
   await users.close()
+  await page.getByRole('link', { name: /^Overview/ }).click()
+  // The page looks up the deleted entry again, and the browser logs that answer.
+  browser.errors.push(...browser.errors.splice(0).filter((error) => !error.includes('status of 404')))
 })
 
 test('a policy shows what it refuses and why, and an operator stops its calls and lets them go on', {
