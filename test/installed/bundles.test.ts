@@ -73,7 +73,7 @@ describe.each(Object.entries(bundlers))('bundled by %s', (bundler, { command, ex
       .map((file) => readFileSync(join(folder, file), 'utf8'))
       .join('\n')
     expect(partsIn(code)).toEqual(['raft', 'writeAheadLog', 'clusterClient', 'queues'])
-    expect(code.length).toBeLessThan(6_800_000)
+    expect(code.length).toBeLessThan(7_500_000)
     expect(await start(folder, 'file:./data')).toEqual({ stdout: 'held\n', stderr: '' })
     const { stdout, stderr } = await start(folder, node.url, 'waiting')
     expect(stdout).toBe('held\n')

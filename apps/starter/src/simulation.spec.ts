@@ -26,5 +26,7 @@ const scenario: Scenario = async (sim) => {
 }
 
 await test('every order counts exactly once, whatever fails', async () => {
+  // Crashes alone hit the short moment between a commit and the end of its job more often.
+  await simulate(scenario, { seeds: 12, faults: ['crash'] })
   await simulate(scenario, { seeds: 20 })
 })

@@ -195,7 +195,8 @@ test('one call commits more tells, items or entries than a transaction takes', a
   await withBed(async (app) => {
     const { counters, inside, script } = await hostScripted(app, { timeout: '5m' })
     await using _ = counters
-    const names = idsOf(effort(300, 10_000))
+    // 10,000 tells would not fit in a NATS message.
+    const names = idsOf(effort(300, 9_000))
     await inside('a', (self) => self.list('list').push(...names))
     await inside('a', (self) => names.forEach((name) => self.map('map').set(name, name)))
     expect(await inside('a', (self) => self.list('list').slice())).toEqual(names)
