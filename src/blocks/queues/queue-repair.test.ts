@@ -92,6 +92,7 @@ describe('an operator', () => {
       const old = deploy(1)
       await reaches(1, { max: 1, isChanged: false })
       await limit('mail', 5)
+      await reaches(5, { max: 5, isChanged: true })
       deploy(2)
       await old.close()
       await reaches(5, { max: 5, isChanged: true, inCode: { max: 2 } })
