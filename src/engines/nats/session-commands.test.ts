@@ -13,7 +13,7 @@ test('commands that overtake a late one never exceed the replies that a session 
   }
   const commands = new SessionCommands({ write } as unknown as LogWriter, () => 'owner')
   const deliver = async () => {
-    for (let next = sent.shift(); next !== undefined; next = sent.shift()) await next()
+    for (let next = sent.shift(); next !== undefined; next = sent.shift()) await Promise.resolve().then(next)
   }
   commands.open(() => {})
   await deliver()
