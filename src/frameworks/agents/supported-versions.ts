@@ -6,7 +6,7 @@ import { installedVersion } from '../../world/package-version.ts'
 /** The long tests run each binding's tests on `oldest`, and on the newest version below `below`. */
 export const supportedVersions = {
   ai: { oldest: '7.0.149', below: '8.0.0' },
-  '@langchain/langgraph': { oldest: '1.7.0', below: '2.0.0' },
+  '@langchain/langgraph': { oldest: '1.7.10', below: '2.0.0' },
   '@langchain/core': { oldest: '1.3.4', below: '2.0.0' },
   '@openai/agents': { oldest: '0.19.0', below: '0.21.0' },
 } as const

@@ -128,7 +128,8 @@ test('a silent model is retried within a minute, and one that thinks for longer 
 test("a model that streams for longer than the workflow's stepTimeout is not taken for hung", async () => {
   const { workflows, bus } = await onFakeClock()
   const model = modelOf(async function* () {
-    for (let at = 0; at < 10; at++) yield await pause(40_000)
+    for (let at = 0; at < 10; at++)
+      yield await pause(40_000).then((): Part => ({ type: 'response-metadata' }))
     yield* [...text('done'), finish()]
   })
   const turns = workflows.open('turn', turnOf(model, bus.live('answer')), { stepTimeout: '1m' })
